@@ -123,7 +123,7 @@ fn run(options: &Options) -> Result<bool, String> {
     }
     let unreached = report_coverage(&totals, options.coverage);
     let too_rare = report_rare_states(&totals, options.coverage);
-    let unmet_pairs = report_pairs(&totals);
+    let unmet_pairs = if options.lasting { 0 } else { report_pairs(&totals) };
     let sum =
         |wanted| totals.coverage.iter().filter(|((topic, _), _)| topic == wanted).map(|(_, count)| count).sum::<u64>();
     let failure =
@@ -192,6 +192,7 @@ fn simulate(options: &Options, seed: u64, without: &[u64]) -> Report {
         .env("GLIBC_TUNABLES", GLIBC_TUNABLES)
         .args(["--child", "--first", &seed.to_string(), "--without", &list(without)])
         .args(options.large.then_some("--large"))
+        .args(options.lasting.then_some("--lasting"))
         .args(["--limit", &options.limit.as_secs().to_string()])
         .args(options.case.iter().flat_map(|name| ["--case", name]))
         .args(options.late_flush.then_some("--late-flush"));

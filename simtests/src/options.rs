@@ -16,6 +16,7 @@ pub const USAGE: &str = "simulate [OPTION]…
   --no-shrink      report the first failure with its whole plan
   --case NAME      run one scripted case instead of seeds, or `all`
   --large          grow one cluster to 50 nodes and 100 shards, and count its messages
+  --lasting        give each seed three or five nodes, and only faults that stay
   --late-flush     let the disks lie about flushes: the simulation must fail";
 
 #[derive(Default)]
@@ -35,6 +36,7 @@ pub struct Options {
     pub no_shrink: bool,
     pub late_flush: bool,
     pub large: bool,
+    pub lasting: bool,
     /// This process simulates the first seed, for its parent.
     pub is_child: bool,
 }
@@ -64,6 +66,7 @@ impl Options {
                 "--no-shrink" => options.no_shrink = true,
                 "--late-flush" => options.late_flush = true,
                 "--large" => options.large = true,
+                "--lasting" => options.lasting = true,
                 "--child" => options.is_child = true,
                 other => return Err(format!("{other} is no option")),
             }

@@ -1,10 +1,11 @@
 //! One seed: clients work while faults happen. Then the faults end, the cluster must serve again, and the invariants are checked.
+//! After that, it must also serve during [faults that stay](lasting).
 
 use futures_util::future::join_all;
 use madsim::runtime::Runtime;
 use tokio::task::spawn_local;
 
-use crate::faults::Fault;
+use crate::faults::{Fault, lasting};
 use crate::machine::Machine;
 use crate::options::Options;
 use crate::plan::{Story, plan};
@@ -16,7 +17,8 @@ const STACK_BYTES: usize = 64 << 20;
 
 /// Prints the report of the first seed, and ends the process.
 pub fn simulate(options: &Options) -> ! {
-    let (seed, (setup, faults)) = (options.first, plan(options.first));
+    let seed = options.first;
+    let (setup, faults) = if options.lasting { (lasting::setup(seed), Vec::new()) } else { plan(seed) };
     let faults =
         (1..).zip(faults).filter(|(number, _)| !options.without.contains(number)).map(|(_, fault)| fault).collect();
     let is_large = options.large;
@@ -71,6 +73,10 @@ async fn scenario(mut faults: Vec<Fault>) {
 
     report::note(format_args!("all faults have ended"));
     invariants::check_all().await;
+    if world.setup.story == Story::Mixed {
+        lasting::happen().await;
+        invariants::check_history();
+    }
     if let Some(fault) = last.into_iter().next() {
         fault.happen().await;
     }

@@ -33,6 +33,7 @@ mod sample;
 mod sandbox;
 mod script;
 mod server;
+pub mod stderr;
 mod step;
 mod supervisor;
 mod task;

@@ -1,6 +1,5 @@
 //! Progress for people, on standard error.
 
-use std::io::Write;
 use std::time::SystemTime;
 
 const LINE_CHARS: usize = 2000;
@@ -14,8 +13,11 @@ pub(crate) use log;
 pub fn line(text: &str) {
     let text = shorten(text, LINE_CHARS).replace(char::is_control, " ");
     let line = format!("{} {text}\n", humantime::format_rfc3339_seconds(SystemTime::now()));
-    // A closed log must not stop the work.
-    drop(std::io::stderr().write_all(line.as_bytes()));
+    crate::stderr::write(line.as_bytes(), report_dropped);
+}
+
+fn report_dropped(lines: u64) {
+    log!("dropped {lines} log lines, because the reader of standard error had stalled");
 }
 
 /// At most `limit` characters, including the ellipsis.

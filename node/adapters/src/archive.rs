@@ -14,7 +14,7 @@ use tokio::io::AsyncWriteExt as _;
 use crate::object_storage;
 
 #[derive(Clone)]
-pub struct Archive(Arc<dyn ObjectStore>);
+pub struct Archive(pub Arc<dyn ObjectStore>);
 
 impl Archive {
     /// `url`: as for [`object_storage::open`].

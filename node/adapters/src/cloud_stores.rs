@@ -14,6 +14,7 @@ use object_store::client::{HttpClient, HttpConnector, ReqwestConnector};
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::{Certificate, ClientOptions, ObjectStore, RetryConfig};
 
+use crate::dns::SystemDns;
 use crate::http_client::install_tls;
 
 /// Later errors are reported, and the caller tries again.
@@ -46,23 +47,24 @@ impl Cloud {
         match self {
             Self::S3 => {
                 let builder = AmazonS3Builder::from_env().with_bucket_name(bucket).with_retry(retry);
-                let mut builder = with_checksums(builder, std::env::var(CHECKSUM_VARIABLE).ok().as_deref());
+                let builder = with_checksums(builder, std::env::var(CHECKSUM_VARIABLE).ok().as_deref());
+                let mut connector = Connector::default();
                 if let Some(file) = std::env::var_os("AWS_CA_BUNDLE").filter(|file| !file.is_empty()) {
                     let file = Path::new(&file);
                     let context = || format!("cannot use {} (AWS_CA_BUNDLE)", file.display());
-                    builder = builder.with_http_connector(ExtraRoots::read(file).with_context(context)?);
+                    connector = Connector::with_roots(file).with_context(context)?;
                 }
-                Ok(Arc::new(builder.build()?))
+                Ok(Arc::new(builder.with_http_connector(connector).build()?))
             }
             Self::Azure => {
                 let builder = MicrosoftAzureBuilder::from_env().with_container_name(bucket).with_retry(retry);
                 let fix = "cannot use Azure Blob Storage; check AZURE_STORAGE_ACCOUNT_NAME and the credentials";
-                Ok(Arc::new(builder.build().context(fix)?))
+                Ok(Arc::new(builder.with_http_connector(Connector::default()).build().context(fix)?))
             }
             Self::Google => {
                 let builder = GoogleCloudStorageBuilder::from_env().with_bucket_name(bucket).with_retry(retry);
                 let fix = "cannot use Google Cloud Storage; check GOOGLE_APPLICATION_CREDENTIALS";
-                Ok(Arc::new(builder.build().context(fix)?))
+                Ok(Arc::new(builder.with_http_connector(Connector::default()).build().context(fix)?))
             }
         }
     }
@@ -76,22 +78,23 @@ fn with_checksums(builder: AmazonS3Builder, calculation: Option<&str>) -> Amazon
     builder.with_checksum_algorithm(Checksum::SHA256)
 }
 
-/// Trusts more CAs than the system's. `with_client_options` could add them too, but would drop options such as `AWS_ALLOW_HTTP`.
-#[derive(Debug)]
-struct ExtraRoots(Vec<Certificate>);
+/// Uses our lookups, and can trust more CAs than the system's. `with_client_options` could do that too, but would drop options such as
+/// `AWS_ALLOW_HTTP`.
+#[derive(Debug, Default)]
+struct Connector(Vec<Certificate>);
 
-impl ExtraRoots {
-    fn read(file: &Path) -> anyhow::Result<Self> {
+impl Connector {
+    fn with_roots(file: &Path) -> anyhow::Result<Self> {
         let certificates = Certificate::from_pem_bundle(&std::fs::read(file)?)?;
         ensure!(!certificates.is_empty(), "no certificate found; use a file in PEM format");
         Ok(Self(certificates))
     }
 }
 
-impl HttpConnector for ExtraRoots {
+impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let options = self.0.iter().cloned().fold(options.clone(), ClientOptions::with_root_certificate);
-        ReqwestConnector::default().connect(&options)
+        ReqwestConnector::default().connect(&options.with_dns_resolver(Arc::new(SystemDns)))
     }
 }
 

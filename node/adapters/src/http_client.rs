@@ -18,6 +18,8 @@ pub use rejection::rejection;
 
 use proxies::Proxies;
 
+use crate::dns::{SYSTEM, SystemDns};
+
 /// A client with rustls (ring) that follows no redirects. `timeout` limits each request as a whole.
 pub fn client(timeout: Duration) -> Result<Client, reqwest::Error> {
     build(|| builder(timeout))
@@ -43,7 +45,7 @@ struct FixedHost(String);
 impl Resolve for FixedHost {
     fn resolve(&self, _: Name) -> Resolving {
         let host = self.0.clone();
-        Box::pin(async move { Ok(Box::new(tokio::net::lookup_host((host, 0)).await?) as Addrs) })
+        Box::pin(async move { Ok(Box::new(SYSTEM.lookup(&host).await?.into_iter()) as Addrs) })
     }
 }
 
@@ -73,6 +75,7 @@ fn builder(timeout: Duration) -> ClientBuilder {
     let proxies = Proxies::from_env();
     Client::builder()
         .proxy(Proxy::custom(move |url| proxies.for_url(url).map(str::to_owned)))
+        .dns_resolver(SystemDns)
         .user_agent(agent)
         .timeout(timeout)
         .connect_timeout(timeout.min(Duration::from_secs(5)))

@@ -1,42 +1,48 @@
 //! Opens a folder or an object store by its URL.
 
-use std::fs::DirBuilder;
-use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::anyhow;
 use futures_util::future::BoxFuture;
-use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{Error, GetOptions, ObjectStore, ObjectStoreExt as _};
 use quorate_env::object_storage::{OpenStore, STORED_PART_BYTES, StoredPart, UploadStore, in_time};
 use quorate_proto::FileId;
 use reqwest::Url;
-use tokio::sync::Semaphore;
 
 use crate::cloud_stores::Cloud;
+use crate::folder_store::FolderStore;
 
 const URL_FORMS: &str = "file:///folder, s3://bucket/prefix, az://container/prefix or gs://bucket/prefix";
+/// A folder that hangs delays the start of a node by this much.
+const START_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// [`open`] for a running server: a mount that hangs blocks no other task.
 pub fn opener() -> OpenStore {
-    Arc::new(|url| Box::pin(open_in_time(url)))
+    Arc::new(|url| {
+        Box::pin(async move {
+            let (store, folder) = prepare(&url)?;
+            if let Some(folder) = folder {
+                in_time(async { Ok(folder.open().await) }).await??;
+            }
+            Ok(store)
+        })
+    })
 }
 
-async fn open_in_time(url: String) -> anyhow::Result<Arc<dyn ObjectStore>> {
-    // A thread in such a mount outlives the deadline.
-    static THREADS: Semaphore = Semaphore::const_new(4);
-    let opened = in_time(async {
-        let permit = THREADS.acquire().await;
-        Ok(tokio::task::spawn_blocking(move || {
-            let _permit = permit;
-            open(&url)
-        })
-        .await)
-    });
-    opened.await??
+/// [`open`] for a server that starts. A folder that hangs is no error: only the calls that need it fail, until it answers.
+pub async fn open_at_start(url: &str) -> anyhow::Result<Arc<dyn ObjectStore>> {
+    let (store, folder) = prepare(url)?;
+    if let Some(folder) = folder {
+        let opened = tokio::time::timeout(START_TIMEOUT, folder.open()).await;
+        if opened.ok().transpose()?.is_none() {
+            tracing::warn!(url, "a store does not answer; starting without it");
+        }
+    }
+    Ok(store)
 }
 
 /// Where a URL leads.
@@ -51,39 +57,22 @@ enum Location {
 /// Creates the folder if only its last part is missing, so that a missing mount is an error. Reads the address and the
 /// credentials of an object store from the usual environment variables, such as `AWS_ENDPOINT` and `AWS_ACCESS_KEY_ID`.
 pub fn open(url: &str) -> anyhow::Result<Arc<dyn ObjectStore>> {
-    match locate(url).map_err(|error| anyhow!("{url}: {error}"))? {
-        Location::Folder(folder) => {
-            if let Some(point) = missing_mount(&folder) {
-                bail!("{} is listed in /etc/fstab, but is not mounted; mount it", point.display());
-            }
-            // Backups and exports contain data of all organizations.
-            let created = DirBuilder::new().mode(0o700).create(&folder);
-            // Another node can create it at the same moment.
-            if !folder.is_dir() {
-                created.with_context(|| format!("cannot create the folder {}", folder.display()))?;
-            }
-            let store = LocalFileSystem::new_with_prefix(folder)?;
-            Ok(Arc::new(store.with_fsync(true).with_automatic_cleanup(true)))
-        }
-        Location::Bucket { cloud, bucket, prefix } => {
-            Ok(Arc::new(PrefixStore::new(cloud.open(bucket)?, Path::parse(prefix)?)))
-        }
-    }
+    let (store, folder) = prepare(url)?;
+    folder.as_ref().map(FolderStore::open_blocking).transpose()?;
+    Ok(store)
 }
 
-/// An empty mount point looks like an empty store, so only the table of file systems tells them apart.
-fn missing_mount(folder: &std::path::Path) -> Option<PathBuf> {
-    // `mount` reads the same variable.
-    let table = std::env::var_os("LIBMOUNT_FSTAB").unwrap_or_else(|| "/etc/fstab".into());
-    let mount_points = |text: String| -> Vec<PathBuf> {
-        let lines = text.lines().filter(|line| !line.trim_start().starts_with('#') && !line.contains("noauto"));
-        let points = lines.filter_map(|line| line.split_whitespace().nth(1)).filter(|point| *point != "/");
-        points.map(|point| point.replace("\\040", " ").into()).collect()
-    };
-    let wanted = mount_points(std::fs::read_to_string(table).ok()?);
-    let mounted = mount_points(std::fs::read_to_string("/proc/self/mounts").ok()?);
-    let is_mounted = |point: &PathBuf| point.canonicalize().is_ok_and(|point| mounted.contains(&point));
-    wanted.into_iter().find(|point| folder.starts_with(point) && !is_mounted(point))
+/// Returns the store, and its folder if it has one. That is not opened yet.
+fn prepare(url: &str) -> anyhow::Result<(Arc<dyn ObjectStore>, Option<FolderStore>)> {
+    match locate(url).map_err(|error| anyhow!("{url}: {error}"))? {
+        Location::Folder(folder) => {
+            let folder = FolderStore::new(folder);
+            Ok((Arc::new(folder.clone()), Some(folder)))
+        }
+        Location::Bucket { cloud, bucket, prefix } => {
+            Ok((Arc::new(PrefixStore::new(cloud.open(bucket)?, Path::parse(prefix)?)), None))
+        }
+    }
 }
 
 /// Checks the URL without opening it.
@@ -151,7 +140,6 @@ fn path(file: FileId) -> Path {
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
-    use std::time::Duration;
 
     use object_store::ObjectStoreExt as _;
 

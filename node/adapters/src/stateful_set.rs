@@ -9,6 +9,7 @@ use quorate_env::pod_set::PodSet;
 use reqwest::{Certificate, StatusCode};
 use serde::Deserialize;
 
+use crate::blocking::on_own_thread;
 use crate::http_client;
 
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -74,18 +75,20 @@ impl StatefulSet {
 
     /// `None`: the set was deleted.
     async fn read(&self) -> anyhow::Result<Option<Object>> {
-        let read = |name: &str| {
+        let read = async |name: &str| {
             let file = self.service_account_dir.join(name);
-            std::fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))
+            let context = format!("cannot read {}", file.display());
+            let text = tokio::time::timeout(TIMEOUT, on_own_thread(move || std::fs::read_to_string(file))).await;
+            text.unwrap_or_else(|elapsed| Err(elapsed.into())).flatten().context(context)
         };
         let variable = |name: &str| std::env::var(name).with_context(|| format!("{name} is not set"));
         let (host, port) = (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
         let host = if host.contains(':') { format!("[{host}]") } else { host };
-        let (namespace, set) = (read("namespace")?, &self.name);
+        let (namespace, set) = (read("namespace").await?, &self.name);
         let url = format!("https://{host}:{port}/apis/apps/v1/namespaces/{}/statefulsets/{set}", namespace.trim());
-        let authority = Certificate::from_pem_bundle(read("ca.crt")?.as_bytes()).context("ca.crt")?;
+        let authority = Certificate::from_pem_bundle(read("ca.crt").await?.as_bytes()).context("ca.crt")?;
         let client = http_client::private_client(TIMEOUT, authority)?;
-        let response = client.get(&url).bearer_auth(read("token")?.trim()).send().await?;
+        let response = client.get(&url).bearer_auth(read("token").await?.trim()).send().await?;
         let status = response.status();
         if status == StatusCode::NOT_FOUND {
             return Ok(None);

@@ -21,6 +21,7 @@ mod serve;
 mod setup;
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use anyhow::Context;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
@@ -82,6 +83,9 @@ enum Command {
     DrillChild(drill::DrillChild),
 }
 
+/// How long a process that ends waits for blocking calls. One in a mount that hangs never returns.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Runs the command of this process. Exits with status 0 on success, 1 on an error, and 2 on wrong usage.
 pub fn main() -> ExitCode {
     let command = parse_command();
@@ -91,13 +95,18 @@ pub fn main() -> ExitCode {
     } else {
         Runtime::new()
     };
-    let runtime = runtime.context("cannot start threads");
-    match runtime.and_then(|runtime| runtime.block_on(run(command))) {
+    let result = runtime.context("cannot start threads").and_then(|runtime| {
+        let result = runtime.block_on(run(command));
+        runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
+        result
+    });
+    let has_reader = quorate_worker::stderr::flush();
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let text = format!("{error:#}");
             // Commands that print their errors themselves return an empty one.
-            if !text.is_empty() {
+            if has_reader && !text.is_empty() {
                 eprintln!("quorate: {text}");
             }
             ExitCode::FAILURE

@@ -131,12 +131,13 @@ async fn reachable_nodes(
     let connector = Connector::new(GrpcNetwork::new(cluster.tls.clone())?, None);
     let mut reachable = BTreeMap::new();
     for address in addresses {
-        if let Some(other) = connector.node_info(&address).await
-            && let BootstrapStage::Member { cluster, node } = other.stage
-            && cluster == identity.cluster
-            && node != identity.node
-        {
-            reachable.insert(node, address);
+        for other in connector.nodes_at(&address).await {
+            if let BootstrapStage::Member { cluster, node } = other.stage
+                && cluster == identity.cluster
+                && node != identity.node
+            {
+                reachable.insert(node, other.node.address);
+            }
         }
     }
     Ok(reachable)

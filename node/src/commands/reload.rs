@@ -1,10 +1,10 @@
 //! Applies changes of the settings file while the server runs: on SIGHUP, and when a file has changed.
 
-use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context;
+use quorate_adapters::blocking::on_own_thread;
 use quorate_adapters::listener_tls::ListenerTls;
 use quorate_adapters::outbox::{Destination, Receivers, Webhook};
 use quorate_env::live::Live;
@@ -32,6 +32,8 @@ pub(super) struct Reload {
     files: Vec<PathBuf>,
     /// Digest of the files that were read last.
     applied: [u8; 32],
+    /// Digest of the files at the last look.
+    last_seen: [u8; 32],
 }
 
 impl Reload {
@@ -50,27 +52,37 @@ impl Reload {
             started_with: settings,
             started: config.clone(),
             applied: [0; 32],
+            last_seen: [0; 32],
             files: files(config),
             file,
         };
         Ok((Self { applied: reload.digest(), ..reload }, Live::watch(receiver)))
     }
 
-    pub(super) async fn run(&mut self) -> Infallible {
-        let mut last_seen = self.applied;
+    /// While a file hangs, the last settings stay in use.
+    pub(super) async fn run(mut self) {
         loop {
-            tokio::select! {
-                _ = self.hangup.recv() => self.apply(),
-                () = tokio::time::sleep(POLL_INTERVAL) => {
-                    let digest = self.digest();
-                    // A file that is still being written changes again.
-                    if digest != self.applied && digest == last_seen {
-                        self.apply();
-                    }
-                    last_seen = digest;
+            let is_asked = tokio::select! {
+                _ = self.hangup.recv() => true,
+                () = tokio::time::sleep(POLL_INTERVAL) => false,
+            };
+            let looked = on_own_thread(move || {
+                if is_asked || self.has_changed() {
+                    self.apply();
                 }
-            }
+                self
+            });
+            self = match looked.await {
+                Ok(reload) => reload,
+                Err(error) => return tracing::error!(%error, "cannot watch the settings; changes need a restart"),
+            };
         }
+    }
+
+    /// A file that is still being written changes again, so a change counts when it is seen twice.
+    fn has_changed(&mut self) -> bool {
+        let digest = self.digest();
+        std::mem::replace(&mut self.last_seen, digest) == digest && digest != self.applied
     }
 
     fn apply(&mut self) {

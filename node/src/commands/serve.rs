@@ -6,7 +6,10 @@ use std::time::Duration;
 use agentprocess::time::Span;
 use anyhow::Context;
 use clap::Args;
+use futures_util::future::OptionFuture;
+use object_store::ObjectStore;
 use quorate_adapters::archive::Archive;
+use quorate_adapters::blocking::poll;
 use quorate_adapters::data_folder::DataFolder;
 use quorate_adapters::object_storage::{self, Uploads};
 use quorate_adapters::stateful_set::StatefulSet;
@@ -59,8 +62,8 @@ impl Serve {
             tracing::warn!(setting = path, "{message}");
         }
         let diagnostics = Diagnostics::new(&loaded.settings, log);
-        let (mut reload, live) = Reload::new(self.file, &config, loaded.settings, set_filter)?;
-        let _reload = AbortOnDropHandle::new(tokio::spawn(async move { reload.run().await }));
+        let (reload, live) = Reload::new(self.file, &config, loaded.settings, set_filter)?;
+        let _reload = AbortOnDropHandle::new(tokio::spawn(reload.run()));
         let process = ProcessState { live, diagnostics, trace_metrics };
         let mut stop = signal::StopSignal::listen()?;
         while let Ended::Removed = run_server(&config, &process, &mut stop).await? {
@@ -89,7 +92,7 @@ enum Ended {
 async fn run_server(config: &Config, process: &ProcessState, stop: &mut signal::StopSignal) -> anyhow::Result<Ended> {
     let cluster = cluster_options(config.cluster.as_ref(), config.shards)?;
     let ProcessState { live, diagnostics, trace_metrics } = process.clone();
-    let options = Options { diagnostics, trace_metrics, ..options(config.clone(), cluster, live)? };
+    let options = Options { diagnostics, trace_metrics, ..options(config.clone(), cluster, live).await? };
     let started = Box::pin(Server::start(options));
     let server = tokio::select! {
         server = started => server?,
@@ -141,7 +144,8 @@ fn cluster_options(cluster: Option<&ClusterConfig>, shards: Option<u16>) -> anyh
     let listener = quorate_adapters::tcp::listen(cluster.listen).with_context(listen_error)?;
     let join_token = cluster.join_token_file.as_ref().map(std::fs::read_to_string).transpose();
     let join_token = join_token.context("cannot read cluster.join_token_file")?.map(|token| token.trim().to_owned());
-    let secret = cluster.secret_file.clone().map(ClusterSecret);
+    let secret = cluster.secret_file.clone().map(|file| poll(move || ClusterSecret::read(&file)).map(ClusterSecret));
+    let secret = secret.transpose().context("cluster.secret_file")?;
     let (address, join) = (cluster.address(), cluster.join.clone());
     let (expect, replication_factor, zone) =
         (cluster.bootstrap_expect, cluster.replication_factor, cluster.zone.clone());
@@ -158,14 +162,14 @@ fn cluster_options(cluster: Option<&ClusterConfig>, shards: Option<u16>) -> anyh
         add_shards_after: Duration::from_secs(cluster.add_shards_after_s),
         levels: FeatureLevels::SUPPORTED,
     };
-    Ok(Some(ClusterOptions { listener, settings, tls: cluster.tls.clone(), secret }))
+    Ok(Some(ClusterOptions { listener, settings, tls: cluster.tls.clone(), secret, wrap_network: None }))
 }
 
-fn options(config: Config, cluster: Option<ClusterOptions>, live: Live<LiveSettings>) -> anyhow::Result<Options> {
+async fn options(config: Config, cluster: Option<ClusterOptions>, live: Live<LiveSettings>) -> anyhow::Result<Options> {
     let evaluator = config.evaluator.as_ref().map(|config| config.evaluator(|name| std::env::var(name).ok()));
     let backup = config.backup.as_ref().map(|backup| backup.options(|name| std::env::var(name).ok()));
-    let upload_store = config.upload_store.as_deref().map(object_storage::open);
-    let upload_store = upload_store.map(|store| store.map(|store| Arc::new(Uploads(store)) as _));
+    let upload_store = open_store(config.upload_store.as_deref()).await.context("upload_store")?;
+    let archive = open_store(config.retention.archive.as_deref()).await.context("retention.archive")?;
     let usage_limits = config.usage_limits();
     let upgrade_after_s = config.cluster.as_ref().map_or(UPGRADE_AFTER_S, |cluster| cluster.upgrade_after_s);
     let mut settings = Settings::new(config.public_url);
@@ -192,9 +196,9 @@ fn options(config: Config, cluster: Option<ClusterOptions>, live: Live<LiveSetti
         clock: Arc::new(clock),
         settings,
         live,
-        upload_store: upload_store.transpose().context("upload_store")?,
+        upload_store: upload_store.map(|store| Arc::new(Uploads(store)) as _),
         retention: rules_of(&config.retention, &config.organizations),
-        archive: config.retention.archive.as_deref().map(Archive::open).transpose().context("retention.archive")?,
+        archive: archive.map(Archive),
         evaluator: evaluator.transpose()?,
         backup,
         health_limits: config.watch,
@@ -204,6 +208,10 @@ fn options(config: Config, cluster: Option<ClusterOptions>, live: Live<LiveSetti
         dev_people: Vec::new(),
         trace_metrics: None,
     })
+}
+
+async fn open_store(url: Option<&str>) -> anyhow::Result<Option<Arc<dyn ObjectStore>>> {
+    OptionFuture::from(url.map(object_storage::open_at_start)).await.transpose()
 }
 
 fn seconds(seconds: u64) -> Span {

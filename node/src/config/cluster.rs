@@ -39,7 +39,8 @@ pub struct ClusterConfig {
     pub zone: Option<String>,
     /// The same as `operated_by` at the top level.
     pub operated_by: Option<String>,
-    /// Host and port of the other nodes. The list may include this node.
+    /// Host and port of the other nodes. The list may include this node. One name can have the addresses of all nodes, if their
+    /// certificates include it.
     #[serde(default)]
     pub join: Vec<String>,
     /// File with a join token from `quorate cluster join-token`: one line. A node with an empty data folder needs it to
@@ -142,8 +143,8 @@ impl ClusterConfig {
     }
 
     fn validate_secret(&self, errors: &mut Errors) {
-        let secret = self.secret_file.clone().map(ClusterSecret);
-        if let Some(Err(error)) = secret.as_ref().map(ClusterSecret::read) {
+        let secret = self.secret_file.as_deref();
+        if let Some(Err(error)) = secret.map(ClusterSecret::read) {
             errors.add("cluster.secret_file", error);
         }
         if secret.is_some() && self.join_token_file.is_some() {

@@ -155,7 +155,7 @@ impl<'a> Comparison<'a> {
         } = cluster;
         // A node without one has joined with a token.
         if let Some(file) = secret_file {
-            self.add("cluster.secret_file", &ClusterSecret(file.clone()).read().ok());
+            self.add("cluster.secret_file", &ClusterSecret::read(file).ok());
         }
         self.add("cluster.dead_node_remove_after_s", dead_node_remove_after_s);
         self.add("cluster.upgrade_after_s", upgrade_after_s);

@@ -39,5 +39,5 @@ pub(crate) fn member(listener: TcpListener, join: &[String], shards: u16) -> any
         add_shards_after: std::time::Duration::ZERO,
         levels: FeatureLevels::SUPPORTED,
     };
-    Ok(ClusterOptions { listener, settings, tls: None, secret: None })
+    Ok(ClusterOptions { listener, settings, tls: None, secret: None, wrap_network: None })
 }

@@ -9,11 +9,13 @@ use anyhow::anyhow;
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
-use axum::middleware::{Next, from_fn_with_state};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
+use quorate_adapters::blocking::on_own_thread;
 use quorate_adapters::listener_tls::{ListenerTls, ListenerTlsFiles};
 use quorate_adapters::tcp;
 use quorate_env::live::Live;
+use quorate_http::http::batch;
 use quorate_http::http::guard::{self, Guard};
 use quorate_http::http::serve::{self, ConnectionLimits, Listener, close_connection};
 use quorate_worker::{Gateway, GatewayArgs};
@@ -87,12 +89,15 @@ async fn watch_certificate(
 ) -> Infallible {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        let content = content_of(&files);
+        let polled = files.clone();
+        let Ok(content) = on_own_thread(move || content_of(&polled)).await else { continue };
         if content == last_content {
             continue;
         }
         last_content = content;
-        match ListenerTls::read(&files) {
+        let changed = files.clone();
+        let read = on_own_thread(move || ListenerTls::read(&changed)).await;
+        match read.unwrap_or_else(|error| Err(error.to_string())) {
             Ok(tls) => {
                 current.send_replace(Arc::new(Some(tls)));
                 tracing::info!("loaded the new certificate");
@@ -131,7 +136,10 @@ impl GatewayServer {
             (announce.clone(), from_fn_with_state(guard.clone(), check_host), from_fn_with_state(guard, guard::check));
         // `stop` has the time limit.
         let limits = ConnectionLimits { stop_timeout: Duration::MAX, ..limits };
-        let served = port.serve(gateway.router().layer(layers), limits, stop_listening.clone());
+        let mcp = gateway.router().route_layer(from_fn(batch::answer)).layer(layers);
+        // Load balancers call a replica by its IP address, so the probes pass no guard.
+        let router = mcp.merge(gateway.probe_router().layer(announce.clone()));
+        let served = port.serve(router, limits, stop_listening.clone());
         let status_served = status_port
             .map(|port| port.serve(gateway.status_router().layer(announce), status_limits, CancellationToken::new()));
         Ok(Self { gateway, closing, stop_listening, served, _status_served: status_served })

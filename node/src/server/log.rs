@@ -3,6 +3,7 @@
 use anyhow::Context;
 use quorate_adapters::telemetry::TraceLayer;
 use quorate_http::diagnostics::RecentLog;
+use quorate_worker::stderr;
 use tracing_subscriber::fmt::writer::MakeWriterExt as _;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -21,8 +22,8 @@ pub(crate) fn init(
 ) -> anyhow::Result<(RecentLog, SetFilter)> {
     let (filter, handle) = reload::Layer::new(parse(filter)?);
     let recent = RecentLog::default();
-    // It would report a closed standard error there, and panic.
-    let log = fmt::layer().with_writer(std::io::stderr.and(recent.clone())).log_internal_errors(false);
+    // It would write its own errors directly to standard error.
+    let log = fmt::layer().with_writer((|| QueuedStderr).and(recent.clone())).log_internal_errors(false);
     let log = match format {
         LogFormat::Json => log.json().flatten_event(true).with_filter(filter).boxed(),
         LogFormat::Text => {
@@ -31,6 +32,20 @@ pub(crate) fn init(
     };
     registry().with(traces).with(log).try_init().context("cannot set up logging")?;
     Ok((recent, Box::new(move |filter| Ok(handle.reload(parse(filter)?)?))))
+}
+
+/// Gets each line in one write.
+struct QueuedStderr;
+
+impl std::io::Write for QueuedStderr {
+    fn write(&mut self, line: &[u8]) -> std::io::Result<usize> {
+        stderr::write(line, |lines| tracing::warn!(lines, "dropped log lines, because their reader had stalled"));
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> std::io::Result<()> {
+        Ok(())
+    }
 }
 
 fn parse(filter: &str) -> anyhow::Result<EnvFilter> {

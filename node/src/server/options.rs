@@ -16,6 +16,7 @@ use quorate_cluster::cluster::fitness::HealthLimits;
 use quorate_cluster::peers::{ClusterSecret, Connector};
 use quorate_env::clock::Clock;
 use quorate_env::live::Live;
+use quorate_env::network::Network;
 use quorate_env::object_storage::UploadStore;
 use quorate_http::auth::Authenticator;
 use quorate_http::auth::config::AuthConfig;
@@ -135,12 +136,20 @@ pub struct ClusterOptions {
     pub tls: Option<ClusterTls>,
     /// Lets this node join without a join token, and other new nodes through this one.
     pub secret: Option<ClusterSecret>,
+    /// Lets a drill break this node's links.
+    pub wrap_network: Option<WrapNetwork>,
 }
+
+pub type WrapNetwork = Box<dyn FnOnce(Arc<dyn Network>) -> Arc<dyn Network> + Send + Sync>;
 
 impl ClusterOptions {
     pub(super) fn over_grpc(self) -> anyhow::Result<MemberOptions> {
         let network = GrpcNetwork::new(self.tls).context("cluster.tls")?;
-        let connector = Connector::new(Arc::clone(&network) as _, self.secret);
+        let mut outgoing: Arc<dyn Network> = Arc::clone(&network) as _;
+        if let Some(wrap) = self.wrap_network {
+            outgoing = wrap(outgoing);
+        }
+        let connector = Connector::new(outgoing, self.secret);
         Ok(MemberOptions { settings: self.settings, connector, accept: network.listen(self.listener) })
     }
 }

@@ -29,6 +29,17 @@ impl Collector for BuildInfo {
     }
 }
 
+#[derive(Debug)]
+struct DroppedLogLines;
+
+impl Collector for DroppedLogLines {
+    fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
+        let help = "Log lines that were dropped, because the reader of standard error had stalled";
+        let lines = ConstCounter::new(quorate_worker::stderr::dropped_lines());
+        encode_metric(&mut encoder, "dropped_log_lines", help, None, &lines)
+    }
+}
+
 /// Prometheus clients of all languages have metrics with these names.
 #[derive(Debug)]
 struct ProcessMetrics {
@@ -75,6 +86,7 @@ impl Collector for ListenerCertificate {
 pub(super) fn register(metrics: &Metrics, traces: Option<TraceMetrics>, live: &Live<LiveSettings>) {
     let start = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     metrics.register(Box::new(BuildInfo));
+    metrics.register(Box::new(DroppedLogLines));
     metrics.register(Box::new(ListenerCertificate(live.clone())));
     metrics.register_with_prefix("process", Box::new(ProcessMetrics { start }));
     metrics.limits.add(open_files);

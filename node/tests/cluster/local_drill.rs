@@ -116,13 +116,14 @@ async fn one_command_kills_and_freezes_a_leader_and_reports() {
     assert_eq!(report["verdict"], "passed");
     assert_eq!(report["mode"], "local");
     assert_eq!(report["shards"], json!([0, 1, 2]));
-    assert_eq!(actions(&report), ["kills", "restarts", "freezes", "thaws"]);
+    assert_eq!(actions(&report), ["kills", "restarts", "freezes", "thaws", "cuts", "repairs"]);
+    assert!(report["timeline"].to_string().contains("its link to node 2 is broken"), "{report}");
 }
 
 #[tokio::test]
 async fn the_page_survives_typed_faults_and_ctrl_c_reports_while_two_nodes_are_down() {
     let mut drill = LocalDrill::start(&["--watch", "--seconds", "1800"]);
-    for wrong in ["kill", "kill 0", "kill 4", "kill 1 2", "stop 1"] {
+    for wrong in ["kill", "kill 0", "kill 4", "kill 1 2", "stop 1", "cut 1", "cut 2 2"] {
         drill.enter(wrong, "That is not a command.").await;
     }
     assert_eq!(drill.page().header("host", "other.example").send().await.unwrap().status(), 403);
@@ -138,6 +139,17 @@ async fn the_page_survives_typed_faults_and_ctrl_c_reports_while_two_nodes_are_d
     drill.wait_for_page("0 of 3 shards are available.").await;
     drill.signal(Signal::INT);
     assert_eq!(actions(&drill.report().await), ["freezes", "restarts", "kills", "freezes", "restarts", "thaws"]);
+}
+
+#[tokio::test]
+async fn the_page_names_a_broken_link() {
+    let mut drill = LocalDrill::start(&["--watch", "--seconds", "1800"]);
+    drill.enter("cut 3 1", "cuts the link between nodes 3 and 1").await;
+    drill.wait_for_page("its link to node 3 is broken").await;
+    drill.wait_for_page("their messages go through node 2").await;
+    drill.signal(Signal::INT);
+    let report = drill.report().await;
+    assert_eq!((actions(&report), &report["verdict"]), (vec!["cuts", "repairs"], &json!("passed")));
 }
 
 #[tokio::test]

@@ -16,6 +16,7 @@ mod disk;
 mod drain;
 mod drill;
 mod growing;
+mod hangs;
 mod isolation;
 mod keys;
 mod leaving;

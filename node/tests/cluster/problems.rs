@@ -182,6 +182,7 @@ async fn the_status_shows_an_expired_certificate_and_unequal_settings() {
     cluster.wait_for_readiness(2, &[&problem]).await;
 
     authority.certify_until(2001, &cluster, 2, &authority);
+    cluster.wait_for_readiness(2, &["cannot restart"]).await;
     let (_, status) = command(&cluster, 0, &["status"]);
     let line = status.lines().find(|line| line.contains(&format!("Node {expired}: "))).unwrap_or_default();
     assert!(line.contains("cannot restart") && line.contains("expired") && status.contains(&problem), "{status}");

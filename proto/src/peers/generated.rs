@@ -109,6 +109,13 @@ pub struct RequestBatch {
     /// The peer processes them in this order.
     #[prost(message, repeated, tag = "3")]
     pub requests: ::prost::alloc::vec::Vec<Request>,
+    /// In the first batch of a relayed stream: the hello for the far end, followed by the hello that each relay has received. Nodes before
+    /// version 0.6.0 ignore it, and their response has no `relayed`.
+    #[prost(message, repeated, tag = "4")]
+    pub relayed: ::prost::alloc::vec::Vec<Hello>,
+    /// Makes the first batch larger than any packet. So a link that drops only large packets carries no stream.
+    #[prost(bytes = "vec", tag = "5")]
+    pub padding: ::prost::alloc::vec::Vec<u8>,
 }
 /// A request to the peer's replica of a Raft group.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -142,6 +149,12 @@ pub struct ResponseBatch {
     /// In any order.
     #[prost(message, repeated, tag = "5")]
     pub responses: ::prost::alloc::vec::Vec<Response>,
+    /// In the first batch of a relayed stream: the hello of the far end.
+    #[prost(message, optional, tag = "6")]
+    pub relayed: ::core::option::Option<Hello>,
+    /// As in RequestBatch.
+    #[prost(bytes = "vec", tag = "7")]
+    pub padding: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Response {

@@ -5,6 +5,7 @@ mod backups;
 pub mod disasters;
 mod guide;
 mod hardware;
+pub mod lasting;
 mod operations;
 mod routines;
 pub mod stop_button;

@@ -29,6 +29,7 @@ pub mod actions;
 pub mod advice;
 pub mod agent_keys;
 pub mod audit;
+pub mod availability;
 pub mod backtests;
 pub mod backup;
 pub mod bank;

@@ -134,7 +134,8 @@ impl Machine {
 
     /// As the Helm chart sets them: a shared secret, and the addresses of the initial nodes.
     fn member_options(&self, process: NodeHandle) -> MemberOptions {
-        let (setup, secret) = (&world().setup, concat!(env!("CARGO_MANIFEST_DIR"), "/cluster-secret.txt"));
+        let setup = &world().setup;
+        let secret = ClusterSecret(Live::fixed(Ok(b"the secret of the simulation".to_vec())));
         let settings = BootstrapSettings {
             address: address(self.number),
             join: self
@@ -153,7 +154,7 @@ impl Machine {
             add_shards_after: Duration::ZERO,
             levels: world().release.get(),
         };
-        let connector = Connector::new(Arc::new(Interface(self.number)), Some(ClusterSecret(secret.into())));
+        let connector = Connector::new(Arc::new(Interface(self.number)), Some(secret));
         MemberOptions { settings, connector, accept: listen(self.number, process) }
     }
 

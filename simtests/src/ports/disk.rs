@@ -40,6 +40,8 @@ pub struct Disk {
 pub struct DiskFaults {
     pub slower_ms: u64,
     pub failing: u64,
+    /// No flush ends.
+    pub hanging: u64,
     pub full: u64,
     /// The free space of a disk that is nearly full.
     pub free_mib: Option<u64>,
@@ -131,6 +133,7 @@ struct OpenStore {
 struct State {
     health: StoreHealth,
     flushed_at: Duration,
+    hangs_since: Option<Duration>,
     is_closed: bool,
     node: Option<u64>,
     /// Who waits for the next flush. `None`: no flush is running.
@@ -172,6 +175,11 @@ impl OpenStore {
                 (self.rows.with(|rows| rows.written), world().setup.flush_ms + self.disk.faults.get().slower_ms);
             let duration = dice().ms(longest - longest.min(10) + 1, longest);
             tokio::time::sleep(duration).await;
+            while self.disk.faults.get().hanging > 0 {
+                self.state.with(|state| *state.hangs_since.get_or_insert_with(elapsed));
+                tokio::time::sleep(Duration::from_millis(200)).await;
+            }
+            self.state.with(|state| state.hangs_since = None);
             self.state.with(|state| (state.health.flush_duration, state.flushed_at) = (duration, elapsed()));
             if self.check_writable().is_ok() && !(world().late_flush && dice().percent(97)) {
                 self.rows.with(|rows| rows.flushed = rows.flushed.max(batches));
@@ -222,7 +230,9 @@ impl Engine for OpenStore {
         let damage = self.rows.with(|rows| rows.has_read_damage.get()).then(|| DAMAGE.to_owned());
         let (health, flushed_at) = self.state.with(|state| (state.health.clone(), state.flushed_at));
         let flush_duration = if elapsed() < flushed_at + AVERAGE_TTL { health.flush_duration } else { Duration::ZERO };
-        StoreHealth { damage, flush_duration, ..health }
+        let hangs_since = self.state.with(|state| state.hangs_since);
+        let running_flush = hangs_since.map_or(Duration::ZERO, |since| elapsed().saturating_sub(since));
+        StoreHealth { damage, flush_duration: flush_duration.max(running_flush), running_flush, ..health }
     }
 
     fn view(&self) -> Result<Arc<dyn EngineRead>> {

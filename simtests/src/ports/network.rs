@@ -2,6 +2,7 @@
 //! ends when its pings get no answer.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -9,10 +10,12 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{self, AbortHandle, StreamExt as _, TryStreamExt as _};
 use madsim::runtime::NodeHandle;
 use quorate_env::network::limits::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT};
-use quorate_env::network::{Accept, Connection, Frames, Network, PeerService, REFUSED, TlsSession};
+use quorate_env::network::{Accept, Connection, Endpoint, Frames, Network, PeerService, REFUSED, TlsSession};
 use quorate_env::task::AbortOnDropHandle;
+use quorate_proto::peers::response::Outcome;
 use quorate_proto::peers::{
-    JoinRequest, JoinResponse, NodeInfoResponse, RequestBatch, ResponseBatch, UnneededRequest, UnneededResponse,
+    JoinRequest, JoinResponse, NodeInfoResponse, RequestBatch, Response, ResponseBatch, UnneededRequest,
+    UnneededResponse,
 };
 use quorate_raft::raft::request_kind;
 use tokio::sync::mpsc::unbounded_channel;
@@ -24,6 +27,9 @@ use crate::dice::dice;
 use crate::report;
 use crate::shared::Shared;
 use crate::world::{elapsed, sleep_ms, world};
+
+/// A larger frame needs a large packet.
+const SMALL_FRAME_BYTES: usize = 1000;
 
 /// From one machine to another.
 pub type Way = (u16, u16);
@@ -48,6 +54,7 @@ pub struct LinkFaults {
     pub cut: u64,
     pub slower_ms: u64,
     pub breaks_snapshots: u64,
+    pub drops_large_packets: u64,
 }
 
 /// The frames to a machine wait in one queue, as in a congested switch. From `end` on, they arrive one by one in their order.
@@ -127,7 +134,7 @@ impl Links {
 }
 
 /// Returns the far end of a stream. A task of the present process sends the frames.
-fn transmit<T: Send + 'static>(way: Way, mut frames: Frames<T>) -> Frames<T> {
+fn transmit<T: Send + 'static>(way: Way, mut frames: Frames<T>, bytes: fn(&T) -> usize) -> Frames<T> {
     let (sender, receiver) = unbounded_channel();
     let sending = AbortOnDropHandle::new(tokio::spawn(async move {
         while let Some(frame) = frames.next().await
@@ -137,7 +144,13 @@ fn transmit<T: Send + 'static>(way: Way, mut frames: Frames<T>) -> Frames<T> {
     let far_end = stream::unfold((receiver, sending), move |(mut receiver, sending)| async move {
         let (at, frame) = receiver.recv().await.unzip();
         arrive(way, at.unwrap_or_else(|| arrival(way))).await;
-        Some((frame?, (receiver, sending)))
+        let frame = frame?;
+        if faults(way).drops_large_packets > 0 && frame.as_ref().is_ok_and(|frame| bytes(frame) > SMALL_FRAME_BYTES) {
+            // The pings wait behind it.
+            sleep(KEEP_ALIVE_INTERVAL + KEEP_ALIVE_TIMEOUT).await;
+            return None;
+        }
+        Some((frame, (receiver, sending)))
     });
     let (far_end, stream) = stream::abortable(far_end.fuse());
     world().links.streams.with(|streams| streams.push((way, stream, elapsed())));
@@ -166,10 +179,15 @@ pub fn listen(machine: u16, process: NodeHandle) -> Accept {
 pub struct Interface(pub u16);
 
 impl Network for Interface {
-    fn dial<'a>(&'a self, address: &'a str) -> BoxFuture<'a, Result<Connection, String>> {
+    /// The port is the number of the machine.
+    fn resolve<'a>(&'a self, address: &'a str) -> BoxFuture<'a, Result<Vec<SocketAddr>, String>> {
+        let machine = address.trim_start_matches('m').trim_end_matches(":7000").parse().expect("a machine");
+        Box::pin(std::future::ready(Ok(vec![([127, 0, 0, 1], machine).into()])))
+    }
+
+    fn dial<'a>(&'a self, endpoint: &'a Endpoint) -> BoxFuture<'a, Result<Connection, String>> {
         Box::pin(async move {
-            let (from, to) =
-                (self.0, address.trim_start_matches('m').trim_end_matches(":7000").parse().expect("a machine"));
+            let (from, to) = (self.0, endpoint.socket.port());
             cross((from, to)).await;
             let listener = world().links.listeners.with(|listeners| listeners.get(&to).cloned());
             let peer = listener.and_then(|(process, service)| {
@@ -205,6 +223,15 @@ impl Peer {
     }
 }
 
+fn request_bytes(batch: &RequestBatch) -> usize {
+    batch.padding.len() + batch.requests.iter().map(|request| request.body.len()).sum::<usize>()
+}
+
+fn response_bytes(batch: &ResponseBatch) -> usize {
+    let bytes = |response: &Response| if let Some(Outcome::Body(body)) = &response.outcome { body.len() } else { 0 };
+    batch.padding.len() + batch.responses.iter().map(bytes).sum::<usize>()
+}
+
 fn breaks_snapshot(way: Way, batch: &RequestBatch) -> bool {
     let has_snapshot = || batch.requests.iter().any(|request| request_kind(&request.body) == Some("snapshot"));
     let breaks = faults(way).breaks_snapshots > 0 && has_snapshot() && dice().percent(50);
@@ -222,10 +249,11 @@ impl PeerService for Peer {
             std::future::ready(!batch.as_ref().is_ok_and(|batch| breaks_snapshot((from, to), batch)))
         });
         let tap = Arc::new(Shared::new(Tap::new((from, to))));
-        let requests = tapped(transmit((from, to), requests.boxed()), Arc::clone(&tap), Tap::pass_requests);
+        let requests =
+            tapped(transmit((from, to), requests.boxed(), request_bytes), Arc::clone(&tap), Tap::pass_requests);
         self.call(move |service| async move {
             let responses = service.exchange(&TlsSession::default(), requests).await?;
-            Ok(tapped(transmit((to, from), responses), tap, Tap::pass_responses))
+            Ok(tapped(transmit((to, from), responses, response_bytes), tap, Tap::pass_responses))
         })
         .await
     }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
 use axum::body::{Body, Bytes, HttpBody as _, to_bytes};
 use axum::extract::{Request, State};
 use axum::http::header::{self, HeaderMap, HeaderName, HeaderValue};
@@ -11,11 +10,12 @@ use axum::http::request::Parts;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
+use axum::{Extension, Router};
 use futures_util::StreamExt as _;
 use rmcp::model::CallToolResult;
 use rmcp::transport::streamable_http_server::session::never::NeverSessionManager;
 use rmcp::transport::streamable_http_server::{StreamableHttpServerConfig, StreamableHttpService};
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -65,8 +65,13 @@ struct Params<'a> {
     name: String,
     #[serde(default)]
     uri: String,
-    #[serde(borrow)]
+    #[serde(borrow, default, deserialize_with = "present")]
     arguments: Option<&'a RawValue>,
+}
+
+/// Keeps `null` as a value.
+fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de RawValue>, D::Error> {
+    <&RawValue>::deserialize(deserializer).map(Some)
 }
 
 #[derive(Deserialize)]
@@ -76,7 +81,8 @@ struct Start {
 }
 
 impl Gateway {
-    /// Checks neither `Host` nor `Origin`.
+    /// Checks neither `Host` nor `Origin`. The refusal of a batch has the request as an extension of type `(Parts, Bytes)`, so that a
+    /// layer can send its messages one by one.
     pub fn router(self: &Arc<Self>) -> Router {
         let config = StreamableHttpServerConfig::default()
             .with_legacy_session_mode(false)
@@ -87,7 +93,8 @@ impl Gateway {
         let handler = Handler(self.clone());
         let sdk = StreamableHttpService::new(move || Ok(handler.clone()), Arc::default(), config);
         let endpoint = Endpoint { gateway: self.clone(), sdk, large_bodies: Semaphore::new(LARGE_BODIES_KIB) };
-        let routes = Router::new().route("/mcp", post(mcp)).route(METADATA, get(metadata));
+        let routes = Router::new().route("/mcp", post(mcp)).route("/mcp/", post(mcp));
+        let routes = routes.route(METADATA, get(metadata)).route(&format!("{METADATA}/"), get(metadata));
         routes.route(METADATA.trim_end_matches("/mcp"), get(metadata)).with_state(Arc::new(endpoint))
     }
 }
@@ -174,21 +181,23 @@ impl Endpoint {
     }
 
     async fn answer(&self, agent: &Arc<Agent>, parts: Parts, body: Bytes) -> Response {
-        // serde would also read a list as these members.
-        let message = serde_json::from_slice::<Message>(&body).map_err(|error| error.to_string());
-        let message = match message
-            .and_then(|message| body.trim_ascii_start().starts_with(b"{").then_some(message).ok_or_else(String::new))
-        {
+        let invalid = |why: &str| rpc_error(StatusCode::BAD_REQUEST, &Value::Null, -32600, why);
+        if body.trim_ascii_start().starts_with(b"[") {
+            return (Extension((parts, body)), invalid("a message must be an object")).into_response();
+        }
+        let message = match serde_json::from_slice::<Message>(&body) {
             Ok(message) => message,
-            Err(why) => {
-                return rpc_error(
-                    StatusCode::BAD_REQUEST,
-                    &Value::Null,
-                    -32600,
-                    &format!("send one JSON-RPC message. {why}"),
-                );
-            }
+            Err(why) => return invalid(&format!("send one JSON-RPC message. {why}")),
         };
+        // Clients in Go send `null` for no arguments, and the SDK refuses it.
+        if let Some(Params { arguments: Some(arguments), .. }) = &message.params
+            && arguments.get() == "null"
+        {
+            // The raw value is a part of the body, so the difference of their addresses is its offset.
+            let start = arguments.get().as_ptr().addr() - body.as_ptr().addr();
+            let body = [&body[..start], b"{}", &body[start + "null".len()..]].concat();
+            return Box::pin(self.answer(agent, parts, body.into())).await;
+        }
         match (message.method.as_str(), &message.params) {
             ("tasks/get" | "tasks/update" | "tasks/cancel", _) if self.gateway.args.hold.is_some() => {
                 self.to_sdk(agent, parts, &body).await

@@ -110,6 +110,15 @@ impl Gateway {
         }
     }
 
+    /// For the port of agents. The answers have no details, since anyone can ask.
+    pub fn probe_router(self: &Arc<Self>) -> Router {
+        let ready = async |State(gateway): State<Arc<Self>>| {
+            let (status, _) = gateway.readiness();
+            (status, if status.is_success() { "ready\n" } else { "not ready\n" })
+        };
+        Router::new().route("/livez", get(async || "ok\n")).route("/readyz", get(ready)).with_state(self.clone())
+    }
+
     pub fn status_router(self: &Arc<Self>) -> Router {
         let metrics = async |State(gateway): State<Arc<Self>>| {
             let text = gateway.metrics.text().map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;

@@ -243,3 +243,25 @@ async fn a_new_or_changed_tool_waits_for_an_owner() {
     std::fs::remove_file(site.fixture.path("mcp.lock.json")).unwrap();
     assert_contains(&site.command("--listen=127.0.0.1:0").await.unwrap_err(), "run: quorate gateway accept");
 }
+
+#[tokio::test]
+async fn ordinary_clients_and_load_balancers_are_served() {
+    let mut site = Site::new().await;
+    let agent = site.start("").await;
+    let expected = agent.call("list_processes", json!({})).await;
+    expected.ok();
+    assert_eq!(agent.call("list_processes", json!(null)).await.0, expected.0);
+    let with_slash = Agent { url: format!("{}/", agent.url), ..agent.clone() };
+    assert_eq!(with_slash.call("list_processes", json!({})).await.0, expected.0);
+
+    let request = json!({ "jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": { "name": "list_processes" } });
+    let answers: Value = agent.post(json!([request, request]).to_string()).await.json().await.unwrap();
+    assert_eq!(answers, json!([expected.0, expected.0]));
+
+    // A load balancer names the pod's address as the host.
+    let client = quorate_load::client::http(1).unwrap();
+    for (path, status) in [("/readyz", 200), ("/livez", 200), ("/mcp", 403)] {
+        let response = client.get(agent.url.replace("/mcp", path)).header("host", "10.8.0.7:8090").send().await;
+        assert_eq!(response.unwrap().status(), status, "{path}");
+    }
+}

@@ -52,4 +52,5 @@ mod sample;
 mod script;
 mod script_actions;
 mod script_calls;
+mod stderr;
 mod tools;

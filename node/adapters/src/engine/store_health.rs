@@ -80,6 +80,7 @@ impl StoreHealthTracker {
             failure: self.failed.get().cloned(),
             damage: self.damage.get().cloned(),
             flush_duration: average.max(running),
+            running_flush: running,
             flush_count: flushes.count,
             flush_total: flushes.total,
         }

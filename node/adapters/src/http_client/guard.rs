@@ -5,22 +5,20 @@
 //! slow or fails in another way, the request is refused.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::{Client, Proxy, RequestBuilder, Response, Url};
-use tokio::net::lookup_host;
 
 use super::proxies::Proxies;
 use super::{build, builder, root_cause};
+use crate::dns::{SYSTEM, is_unknown_name};
 
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) const FIX: &str = "private ones need the setting private_addresses";
-/// How glibc and macOS say that a name has no address. The standard library keeps only the text of that error.
-const UNKNOWN_NAME: [&str; 2] = ["not known", "No address associated"];
 
 pub(super) type Lookup = fn(&str) -> BoxFuture<'_, io::Result<Vec<IpAddr>>>;
 
@@ -101,13 +99,15 @@ pub fn public_client(timeout: Duration) -> Result<Client, reqwest::Error> {
 async fn has_private_address(lookup: Lookup, host: &str) -> Result<bool, String> {
     match tokio::time::timeout(LOOKUP_TIMEOUT, lookup(host)).await.unwrap_or_else(|elapsed| Err(elapsed.into())) {
         Ok(found) => Ok(!found.into_iter().all(is_public)),
-        Err(error) if UNKNOWN_NAME.iter().any(|text| error.to_string().contains(text)) => Ok(false),
+        Err(error) if is_unknown_name(&error.to_string()) => Ok(false),
         Err(error) => Err(format!("cannot look up {host} ({error}), so its addresses may be private; {FIX}")),
     }
 }
 
 pub(super) fn system_lookup(host: &str) -> BoxFuture<'_, io::Result<Vec<IpAddr>>> {
-    Box::pin(async move { Ok(lookup_host((host, 0)).await?.map(|address| address.ip()).collect()) })
+    Box::pin(
+        async move { Ok(SYSTEM.lookup(host).await.map_err(io::Error::other)?.iter().map(SocketAddr::ip).collect()) },
+    )
 }
 
 struct PublicAddresses;
@@ -115,7 +115,7 @@ struct PublicAddresses;
 impl Resolve for PublicAddresses {
     fn resolve(&self, name: Name) -> Resolving {
         Box::pin(async move {
-            let found = lookup_host((name.as_str(), 0)).await?;
+            let found = SYSTEM.lookup(name.as_str()).await?.into_iter();
             let public: Vec<_> = found.filter(|address| is_public(address.ip())).collect();
             if public.is_empty() {
                 return Err(format!("{} has no public address; {FIX}", name.as_str()).into());

@@ -1,14 +1,16 @@
 //! Opens and accepts TCP connections between nodes, with or without TLS.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use quorate_env::network::{Connection, Network, TlsSession};
+use quorate_env::network::{Connection, Endpoint, Network, TlsSession};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
 use tokio_util::either::Either;
 
-use super::tls::{Tls, TlsError, check_certificate};
+use super::tls::{Tls, TlsError};
+use crate::dns;
 use crate::peers::ClusterTls;
 
 pub(super) type Socket = Either<TcpStream, TlsStream<TcpStream>>;
@@ -24,13 +26,12 @@ impl GrpcNetwork {
         Ok(Arc::new(Self { tls: tls.map(Tls::new).transpose()? }))
     }
 
-    /// `address`: host and port.
-    pub(super) async fn connect(&self, address: &str) -> Result<Socket, String> {
-        let stream = TcpStream::connect(address).await.map_err(|e| e.to_string())?;
+    async fn connect(&self, endpoint: &Endpoint) -> Result<Socket, String> {
+        let stream = TcpStream::connect(endpoint.socket).await.map_err(|e| e.to_string())?;
         stream.set_nodelay(true).map_err(|e| e.to_string())?;
         match &self.tls {
             None => Ok(Either::Left(stream)),
-            Some(tls) => tls.connect(host(address), stream).await.map(Either::Right),
+            Some(tls) => tls.connect(host(&endpoint.address), stream).await.map(Either::Right),
         }
     }
 
@@ -44,8 +45,21 @@ impl GrpcNetwork {
 }
 
 impl Network for GrpcNetwork {
-    fn dial<'a>(&'a self, address: &'a str) -> BoxFuture<'a, Result<Connection, String>> {
-        Box::pin(async move { super::client::open(self.connect(address).await?).await })
+    fn resolve<'a>(&'a self, address: &'a str) -> BoxFuture<'a, Result<Vec<SocketAddr>, String>> {
+        Box::pin(async move {
+            let port =
+                address.rsplit_once(':').and_then(|(_, port)| port.parse().ok()).ok_or("it has no valid port")?;
+            // The hello shows if another node has the address by now.
+            let mut sockets = dns::SYSTEM.lookup_or_last(host(address)).await?;
+            for socket in &mut sockets {
+                socket.set_port(port);
+            }
+            Ok(sockets)
+        })
+    }
+
+    fn dial<'a>(&'a self, endpoint: &'a Endpoint) -> BoxFuture<'a, Result<Connection, String>> {
+        Box::pin(async move { super::client::open(self.connect(endpoint).await?).await })
     }
 
     fn certificate_expiry(&self) -> Option<u64> {
@@ -53,7 +67,7 @@ impl Network for GrpcNetwork {
     }
 
     fn certificate_problem(&self) -> Option<String> {
-        check_certificate(&self.tls.as_ref()?.files).err().map(|error| error.to_string())
+        self.tls.as_ref()?.check().err().map(|error| error.to_string())
     }
 }
 

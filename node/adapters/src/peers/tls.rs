@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use quorate_env::live::Live;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
@@ -18,6 +19,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::certificate_errors::explain;
+use crate::blocking::poll;
 use crate::http_client::install_tls;
 
 const ALPN: &[u8] = b"h2";
@@ -44,7 +46,9 @@ pub struct TlsError {
 }
 
 pub(super) struct Tls {
-    pub(super) files: ClusterTls,
+    files: ClusterTls,
+    /// What the files have contained lately.
+    contents: Live<Result<[Vec<u8>; 3], TlsError>>,
     current: Mutex<TlsConfig>,
 }
 
@@ -58,8 +62,11 @@ struct TlsConfig {
 
 /// Checks the files of a node's certificate, and whether other nodes with the same authority accept it now.
 pub fn check_certificate(files: &ClusterTls) -> Result<(), TlsError> {
+    check_contents(files, read(files)?)
+}
+
+fn check_contents(files: &ClusterTls, contents: [Vec<u8>; 3]) -> Result<(), TlsError> {
     install_tls();
-    let contents = read(files)?;
     let chain = certificates(&files.certificate, &contents[0])?;
     let verifier = verifier(&files.authority, roots(&files.authority, &contents[2])?)?;
     parse(files, contents)?;
@@ -74,7 +81,14 @@ impl Tls {
     pub(super) fn new(files: ClusterTls) -> Result<Self, TlsError> {
         install_tls();
         let current = Mutex::new(parse(&files, read(&files)?)?);
-        Ok(Self { files, current })
+        let polled = files.clone();
+        let contents = poll(move || read(&polled)).map_err(|e| error(&files.certificate, e))?;
+        Ok(Self { files, contents, current })
+    }
+
+    /// Like [`check_certificate`], without waiting for the disk.
+    pub(super) fn check(&self) -> Result<(), TlsError> {
+        check_contents(&self.files, (*self.contents.get()).clone()?)
     }
 
     pub(super) async fn connect(&self, host: &str, stream: TcpStream) -> Result<TlsStream<TcpStream>, String> {
@@ -112,11 +126,9 @@ impl Tls {
     }
 
     /// Returns the configuration from the present files, or the last valid one. One file may be replaced before the other.
-    ///
-    /// Reads the files for each connection: that is cheap compared to the handshake, and more reliable than file system events.
     fn reload(&self) -> TlsConfig {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-        let new = read(&self.files).and_then(|contents| {
+        let new = (*self.contents.get()).clone().and_then(|contents| {
             if contents == current.contents { Ok(None) } else { parse(&self.files, contents).map(Some) }
         });
         match new {

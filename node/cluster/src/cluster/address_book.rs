@@ -77,12 +77,13 @@ impl ClusterMember {
         let others =
             addresses.into_iter().filter(|address| **address != self.settings.address && !connected.contains(*address));
         let asked = others.map(async |address| {
-            if let Some(other) = self.connector.node_info(address).await
-                && let BootstrapStage::Member { cluster, node } = other.stage
-                && cluster == self.identity.cluster
-                && self.peers.knows(node)
-            {
-                self.peers.put(node, &other.node.address);
+            for other in self.connector.nodes_at(address).await {
+                if let BootstrapStage::Member { cluster, node } = other.stage
+                    && cluster == self.identity.cluster
+                    && self.peers.knows(node)
+                {
+                    self.peers.put(node, &other.node.address);
+                }
             }
         });
         join_all(asked).await;

@@ -10,12 +10,13 @@ use std::time::{Duration, Instant};
 use agentprocess::time::Span;
 use futures_util::future::{BoxFuture, join, join_all};
 use quorate_env::clock::Clock;
-use quorate_env::task::AbortOnDropHandle;
+use quorate_env::task::{AbortOnDropHandle, spawn_blocking};
 use quorate_env::volume::Volume;
 use quorate_proto::catalog::{CatalogCommand, NodeCommand};
 use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::{CatchUpLog, MemberChange, NodeHealth, RaftGroups, ReplicaStats};
+use tokio::task::JoinHandle;
 
 use super::bootstrap::{BootstrapSettings, Identity};
 use super::decide::{Action, Observed, decide};
@@ -80,6 +81,7 @@ struct LoopState {
     disk: DiskHealth,
     disk_unfit: Unfit,
     disk_free_bytes: Option<u64>,
+    asked_free_bytes: Option<JoinHandle<Option<u64>>>,
     disk_checked_at: Option<Instant>,
     topology: Topology,
     /// Index of the last applied log entry of the catalog when the topology was read.
@@ -159,7 +161,7 @@ impl Control {
 
     async fn observe(&self, state: &mut LoopState) -> Observed {
         let groups = self.groups.all_stats();
-        self.observe_disk(state);
+        self.observe_disk(state).await;
         state.catch_up.check(&self.groups);
         let applied = groups.first().map(|catalog| catalog.applied);
         if applied != state.topology_index
@@ -174,8 +176,10 @@ impl Control {
         self.groups.set_hosts(state.topology.hosts());
         let (topology, unfit) = (state.topology.clone(), self.unfit(state, &groups));
         self.report_health(&unfit, state.disk_free_bytes);
-        let without_heartbeat = match candidacy(&unfit) {
-            Candidacy::WhenLeaderless => self.groups.without_heartbeat(LEADERLESS_LIMIT).await,
+        let needing_candidate = match candidacy(&unfit) {
+            Candidacy::WhenLeaderless => {
+                &self.groups.without_heartbeat(LEADERLESS_LIMIT).await | &self.groups.with_outdated_candidate()
+            }
             Candidacy::Never | Candidacy::Always => BTreeSet::new(),
         };
         let exited = self.member.as_ref().map(|member| member.peers.exited()).unwrap_or_default();
@@ -195,7 +199,7 @@ impl Control {
             stopping: self.groups.is_stopping(),
             is_joining: self.groups.why_joining().is_some(),
             groups,
-            without_heartbeat,
+            needing_candidate,
             exited,
             disconnected_for,
             remove_after,
@@ -223,12 +227,18 @@ impl Control {
         state.disconnected_since.iter().map(|(peer, since)| (*peer, now.duration_since(*since))).collect()
     }
 
-    fn observe_disk(&self, state: &mut LoopState) {
+    async fn observe_disk(&self, state: &mut LoopState) {
         if state.disk_checked_at.is_some_and(|at| at.elapsed() < DISK_CHECK_INTERVAL) {
             return;
         }
         state.disk_checked_at = Some(Instant::now());
-        state.disk_free_bytes = self.folder.free_bytes();
+        let folder = Arc::clone(&self.folder);
+        let asked = state.asked_free_bytes.get_or_insert_with(|| spawn_blocking(move || folder.free_bytes()));
+        // On a disk that hangs, the next check waits for the same call.
+        if let Ok(free_bytes) = tokio::time::timeout(LOOP_INTERVAL, asked).await {
+            state.disk_free_bytes = free_bytes.ok().flatten();
+            state.asked_free_bytes = None;
+        }
         state.disk_unfit = state.disk.check(state.disk_free_bytes, &self.groups.store_health(), &self.health_limits);
     }
 
@@ -291,6 +301,7 @@ impl Control {
         self.groups.set_health(NodeHealth {
             unfit: join(unfit.values().map(String::as_str).collect()),
             unavailable: join(unavailable),
+            has_lost_store: unfit.contains_key(&UnfitReason::Store),
             no_space: unfit.get(&UnfitReason::Space).cloned(),
             disk_free_bytes,
             // Until its peers refuse it, a removed node still has replicas and forwards calls.

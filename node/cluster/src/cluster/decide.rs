@@ -32,9 +32,9 @@ pub struct Observed {
     pub is_joining: bool,
     /// This node's replica of each group.
     pub groups: Vec<ReplicaStats>,
-    /// Groups in which this node has received no heartbeat for a while, also those that it leads. Filled only for
-    /// [`Candidacy::WhenLeaderless`].
-    pub without_heartbeat: BTreeSet<GroupId>,
+    /// Groups in which this node has received no heartbeat for a while, also those that it leads, and groups whose candidate lacks
+    /// entries of this node. Filled only for [`Candidacy::WhenLeaderless`].
+    pub needing_candidate: BTreeSet<GroupId>,
     /// The nodes whose processes have ended.
     pub exited: NodeSet,
     /// How long this node has had no connection to others. Nodes with a connection are missing.
@@ -85,7 +85,7 @@ impl Observed {
     pub fn is_candidate(&self, group: GroupId) -> bool {
         match candidacy(&self.unfit) {
             Candidacy::Never => false,
-            Candidacy::WhenLeaderless => self.without_heartbeat.contains(&group),
+            Candidacy::WhenLeaderless => self.needing_candidate.contains(&group),
             Candidacy::Always => true,
         }
     }
@@ -429,7 +429,7 @@ mod tests {
     #[test]
     fn candidates() {
         use UnfitReason::{Clock, Drained, Space};
-        for (reasons, without_heartbeat, stands) in [
+        for (reasons, needing_candidate, stands) in [
             (&[][..], false, true),
             (&[Space], false, true),
             (&[Clock], true, false),
@@ -439,8 +439,8 @@ mod tests {
         ] {
             let mut observed = observed(&[1, 2, 3], &[1, 2, 3]);
             observed.unfit = reasons.iter().map(|reason| (*reason, String::new())).collect();
-            observed.without_heartbeat.extend(without_heartbeat.then_some(SHARD));
-            assert_eq!(observed.is_candidate(SHARD), stands, "{reasons:?} {without_heartbeat}");
+            observed.needing_candidate.extend(needing_candidate.then_some(SHARD));
+            assert_eq!(observed.is_candidate(SHARD), stands, "{reasons:?} {needing_candidate}");
         }
     }
 

@@ -45,7 +45,7 @@ impl Default for HealthLimits {
 pub enum UnfitReason {
     /// Its clock differs too much from the majority's, or was not compared yet.
     Clock,
-    /// Its store failed.
+    /// Its store failed, or its disk hangs.
     Store,
     /// Its disk has little space left.
     Space,
@@ -68,7 +68,7 @@ pub type Unfit = BTreeMap<UnfitReason, String>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Candidacy {
     Never,
-    /// Only in groups that have had no leader for a while.
+    /// Only in groups in which no other node seems able to win.
     WhenLeaderless,
     /// In all groups. A full or slow disk does not prevent it: all nodes can have one at once, and then no group would
     /// have a leader.
@@ -111,6 +111,8 @@ pub fn candidacy(unfit: &Unfit) -> Candidacy {
 const SLOW_CHECKS: u32 = 5;
 /// A slow disk is fast again after this many fast checks in a row.
 const FAST_CHECKS: u32 = 30;
+/// A disk hangs once a flush has taken this many times the limit of a slow one.
+const HANG_FACTOR: u32 = 10;
 
 #[derive(Debug, Default)]
 pub struct DiskHealth {
@@ -133,6 +135,10 @@ impl DiskHealth {
         if self.is_slow(store.flush_duration, Duration::from_millis(limits.flush_ms_max)) {
             let why = format!("its disk is slow: a flush takes {} ms", store.flush_duration.as_millis());
             unfit.insert(UnfitReason::Slow, why);
+        }
+        if store.running_flush >= Duration::from_millis(limits.flush_ms_max) * HANG_FACTOR {
+            let why = format!("its disk hangs: a flush has been running for {} s", store.running_flush.as_secs());
+            unfit.insert(UnfitReason::Store, why);
         }
         if let Some(why) = &store.failure {
             unfit.insert(UnfitReason::Store, format!("its store failed: {why}"));
@@ -225,6 +231,15 @@ mod tests {
         assert_eq!(why, ["its store failed: no flush", "its disk has 12 MiB left, less than the required 1024 MiB"]);
         assert_eq!(candidacy(&unfit), Candidacy::Never);
         assert!(DiskHealth::default().check(None, &StoreHealth::default(), &limits).is_empty());
+    }
+
+    #[test]
+    fn a_node_whose_disk_hangs_never_leads() {
+        let check = |seconds| {
+            let store = StoreHealth { running_flush: Duration::from_secs(seconds), ..StoreHealth::default() };
+            candidacy(&DiskHealth::default().check(None, &store, &HealthLimits::default()))
+        };
+        assert_eq!([4, 5].map(check), [Candidacy::Always, Candidacy::Never]);
     }
 
     #[test]

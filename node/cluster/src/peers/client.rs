@@ -1,11 +1,13 @@
 //! Calls other nodes by their addresses.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures_util::future::{join_all, select_ok};
 use quorate_env::network::limits::{CONNECT_TIMEOUT, JOIN_TIMEOUT};
-use quorate_env::network::{Network, error_text, explain};
+use quorate_env::network::{Connection, Endpoint, Network, SLOW_LOOKUP, error_text, explain};
 use quorate_proto::catalog::Node;
 use quorate_proto::peers::{JoinRequest, NodeInfoResponse, UnneededRequest};
 use quorate_proto::{FeatureLevels, codec};
@@ -15,6 +17,8 @@ use tonic::Code;
 use super::hello::{ADDRESS_BYTES_MAX, encode_levels};
 use super::{ClusterSecret, Identity, JoinError, NodeInfo, ProofOf, lock};
 
+/// How many IP addresses of one name are used.
+const ENDPOINTS_MAX: usize = 64;
 const KNOWN_MEMBERS_MAX: usize = 64;
 
 pub struct Connector {
@@ -24,13 +28,24 @@ pub struct Connector {
     known_members: Mutex<BTreeSet<String>>,
 }
 
-async fn request_node_info(connector: &Connector, address: &str) -> Result<NodeInfoResponse, String> {
-    let connection = connector.network.dial(address).await?;
+/// Runs all attempts at once. Returns the first success, or the last error.
+pub(super) async fn first_success<T>(
+    attempts: impl IntoIterator<Item = impl Future<Output = Result<T, String>>>,
+) -> Result<T, String> {
+    let attempts: Vec<_> = attempts.into_iter().map(Box::pin).collect();
+    if attempts.is_empty() {
+        return Err("it has no address".to_owned());
+    }
+    select_ok(attempts).await.map(|(success, _others)| success)
+}
+
+async fn request_node_info(connector: &Connector, endpoint: &Endpoint) -> Result<NodeInfoResponse, String> {
+    let connection = connector.network.dial(endpoint).await?;
     connection.peer.node_info().await.map_err(|e| error_text(&e))
 }
 
 async fn request_join(connector: &Connector, address: &str, request: JoinRequest) -> Result<Identity, JoinError> {
-    let connection = connector.network.dial(address).await;
+    let connection = connector.dial_any(address).await;
     let response = connection.map_err(JoinError::Retry)?.peer.join(request).await;
     let response = response.map_err(|status| {
         if status.code() == Code::PermissionDenied {
@@ -45,7 +60,7 @@ async fn request_join(connector: &Connector, address: &str, request: JoinRequest
 }
 
 async fn ask_if_unneeded(connector: &Connector, address: &str, request: UnneededRequest) -> Result<(), String> {
-    let connection = connector.network.dial(address).await?;
+    let connection = connector.dial_any(address).await?;
     let response = connection.peer.check_unneeded(request).await.map_err(|e| error_text(&e))?;
     response.needed.map_or(Ok(()), Err)
 }
@@ -58,6 +73,25 @@ async fn within<T>(limit: Duration, request: impl Future<Output = Result<T, Stri
 
 fn decode_info(response: &NodeInfoResponse) -> Result<NodeInfo, String> {
     codec::decode(response.info.as_ref().ok_or("it is still starting")?).map_err(|e| e.to_string())
+}
+
+type NodeAnswer = (SocketAddr, Result<NodeInfoResponse, String>);
+
+/// Leaves out the silent IP addresses of a name that belong to a node that has answered at another one. That is the case if the name is
+/// that node's own, or if nothing has answered in their IP version. Any other silent address may be a further node.
+fn without_aliases(address: &str, mut answers: Vec<NodeAnswer>) -> Vec<NodeAnswer> {
+    let successes = answers.iter().filter_map(|(socket, answer)| Some((socket, answer.as_ref().ok()?)));
+    let (mut versions, mut is_own_name) = (BTreeSet::new(), false);
+    for (socket, response) in successes {
+        versions.insert(socket.is_ipv4());
+        is_own_name |= decode_info(response).is_ok_and(|info| info.node.address == address);
+    }
+    if versions.is_empty() {
+        answers.truncate(1);
+    } else {
+        answers.retain(|(socket, answer)| answer.is_ok() || (!is_own_name && versions.contains(&socket.is_ipv4())));
+    }
+    answers
 }
 
 /// Calls nodes by address, even before this node belongs to a cluster. Opens a connection for each call.
@@ -83,25 +117,64 @@ impl Connector {
         self.secret.is_some()
     }
 
+    pub(super) async fn resolve(&self, address: &str) -> Result<Vec<Endpoint>, String> {
+        let sockets = timeout(CONNECT_TIMEOUT, self.network.resolve(address)).await;
+        let sockets = sockets.map_err(|_| format!("{SLOW_LOOKUP} within {CONNECT_TIMEOUT:?}"))??;
+        let endpoint = |socket| Endpoint { address: address.to_owned(), socket };
+        Ok(sockets.into_iter().take(ENDPOINTS_MAX).map(endpoint).collect())
+    }
+
+    pub(super) async fn dial(&self, endpoint: &Endpoint) -> Result<Connection, String> {
+        let connection = timeout(CONNECT_TIMEOUT, self.network.dial(endpoint)).await;
+        connection.map_err(|_| format!("no connection within {CONNECT_TIMEOUT:?}"))?
+    }
+
+    async fn dial_any(&self, address: &str) -> Result<Connection, String> {
+        let endpoints = self.resolve(address).await?;
+        first_success(endpoints.iter().map(|endpoint| self.dial(endpoint))).await
+    }
+
     /// Asks a node about itself. An error explains to operators why it did not answer.
     pub async fn ask_node(&self, address: &str) -> Result<NodeInfo, String> {
-        decode_info(&within(CONNECT_TIMEOUT, request_node_info(self, address)).await?)
+        let endpoints = self.resolve(address).await.map_err(|reason| explain(&reason))?;
+        let asked = endpoints.iter().map(|endpoint| within(CONNECT_TIMEOUT, request_node_info(self, endpoint)));
+        decode_info(&first_success(asked).await?)
     }
 
-    /// The same for a node with which this one creates a cluster, or that it joins. Both need the same secret.
-    pub async fn ask_initial_node(&self, address: &str) -> Result<NodeInfo, String> {
-        let response = within(CONNECT_TIMEOUT, request_node_info(self, address)).await?;
-        let info = decode_info(&response)?;
-        if let Some(secret) = &self.secret {
-            secret.verify(ProofOf::NodeInfo, response.info(), &response.proof)?;
-        }
-        Ok(info)
+    /// Asks each node behind an address about itself: a name can have the IP addresses of several nodes.
+    async fn ask_each(&self, address: &str) -> Vec<Result<NodeInfoResponse, String>> {
+        let endpoints = match self.resolve(address).await {
+            Ok(endpoints) => endpoints,
+            Err(reason) => return vec![Err(explain(&reason))],
+        };
+        let ask = async |endpoint: &Endpoint| {
+            (endpoint.socket, within(CONNECT_TIMEOUT, request_node_info(self, endpoint)).await)
+        };
+        let answers = without_aliases(address, join_all(endpoints.iter().map(ask)).await);
+        let is_shared = answers.len() > 1;
+        let name_socket = |(socket, answer): NodeAnswer| {
+            answer.map_err(|reason| if is_shared { format!("at {socket}: {reason}") } else { reason })
+        };
+        answers.into_iter().map(name_socket).collect()
     }
 
-    /// Asks a node about itself. `None` if it does not answer.
-    pub async fn node_info(&self, address: &str) -> Option<NodeInfo> {
+    /// The same for the nodes with which this one creates a cluster, or that it joins. All need the same secret.
+    pub async fn ask_initial_nodes(&self, address: &str) -> Vec<Result<NodeInfo, String>> {
+        let verify = |response: NodeInfoResponse| {
+            let info = decode_info(&response)?;
+            if let Some(secret) = &self.secret {
+                secret.verify(ProofOf::NodeInfo, response.info(), &response.proof)?;
+            }
+            Ok(info)
+        };
+        self.ask_each(address).await.into_iter().map(|answer| answer.and_then(verify)).collect()
+    }
+
+    /// The nodes behind an address that answer.
+    pub async fn nodes_at(&self, address: &str) -> Vec<NodeInfo> {
         let log = |reason: &String| tracing::debug!(address, %reason, "cannot get information about a node");
-        self.ask_node(address).await.inspect_err(log).ok()
+        let answers = self.ask_each(address).await.into_iter();
+        answers.filter_map(|answer| answer.and_then(|response| decode_info(&response)).inspect_err(log).ok()).collect()
     }
 
     /// Asks the cluster of the node at `address` to add `node`. `token`: a join token, if the nodes share no secret.

@@ -74,6 +74,18 @@ impl LocalNode {
         expected: Option<u64>,
         session: &TlsSession,
     ) -> Result<Hello, String> {
+        let hello = self.check_relayed_hello(hello, expected)?;
+        // A new node connects before its key is in the catalog.
+        if let Some(key) = lock(&self.known_keys).get(&hello.node)
+            && !is_signed_by(*key, &hello, session)
+        {
+            return Err(format!("it cannot prove that it is node {}: it has another key than that node", hello.node));
+        }
+        Ok(hello)
+    }
+
+    /// The same without the signature, which is valid for one connection only. The node next to the sender checks it.
+    pub(super) fn check_relayed_hello(&self, hello: Option<Hello>, expected: Option<u64>) -> Result<Hello, String> {
         let Some(hello) = hello else { return Err("it sent no hello".to_owned()) };
         if hello.cluster != self.cluster {
             // The peer may have sent a text of any length.
@@ -88,12 +100,6 @@ impl LocalNode {
         }
         if hello.node == self.number {
             return Err(format!("it has the same number as this node, {}", self.number));
-        }
-        // A new node connects before its key is in the catalog.
-        if let Some(key) = lock(&self.known_keys).get(&hello.node)
-            && !is_signed_by(*key, &hello, session)
-        {
-            return Err(format!("it cannot prove that it is node {}: it has another key than that node", hello.node));
         }
         if hello.address.len() > ADDRESS_BYTES_MAX {
             return Err(format!("its address has more than {ADDRESS_BYTES_MAX} bytes"));

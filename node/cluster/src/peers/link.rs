@@ -1,60 +1,75 @@
-//! The connection to one peer. It reconnects after every failure.
+//! The connection to one peer. It reconnects after every failure, and uses a [relay](super::relay) in the meantime.
+//!
+//! For example, a cable breaks at 0 s. At 1.5 s the pings have timed out, and the pending requests fail. At 1.7 s this node asks all its
+//! other peers to relay, and takes the first that can. The cable is repaired at 60 s, and the next direct attempt succeeds. Requests stay on
+//! the relay for another ten seconds, in case the link flaps. At any time, only one stream has requests, so they stay in order.
 
+use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
 use quorate_env::backoff::Backoff;
-use quorate_env::network::limits::{BACKOFF_MAX, BACKOFF_MIN};
+use quorate_env::network::limits::{BACKOFF_MAX, BACKOFF_MIN, RELAY_DELAY, STABLE_AFTER};
 use quorate_proto::Release;
-use quorate_proto::peers::{Hello, Setting};
+use quorate_proto::peers::Setting;
 use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
 
+use super::client::first_success;
+use super::exchange::{Exchange, Hop, Route};
 use super::hello::{Build, LocalNode, build, release};
-use super::session::Session;
 use super::skew::{Skew, SkewEstimator};
-use super::{PeerStats, REMOVED, exchange, lock};
+use super::{AddressBook, BrokenLink, PeerStats, REMOVED, lock};
 
 pub(super) struct Link {
     pub(super) local: Arc<LocalNode>,
     pub(super) peer: u64,
+    /// The links to the possible relays.
+    address_book: Weak<AddressBook>,
     address: Mutex<String>,
     address_changed: Notify,
     /// The peer has connected to this node.
     peer_is_up: Notify,
-    /// The present session, or why there is none.
-    session: Mutex<Result<Arc<Session>, String>>,
-    /// The peer's hello when it was last connected.
-    hello: Mutex<Hello>,
+    routes: Mutex<Routes>,
+    direct_changed: Notify,
     pub(super) skew_estimator: Mutex<SkewEstimator>,
     pub(super) sent_bytes: Arc<AtomicU64>,
     connects: AtomicU64,
 }
 
-impl Drop for Link {
-    /// Pending requests to a removed peer fail at once.
-    fn drop(&mut self) {
-        self.close_session();
+struct Routes {
+    direct: Option<Arc<Route>>,
+    /// While there is a relayed route, requests use it.
+    relayed: Option<Arc<Route>>,
+    /// Why the last direct connection, or the last attempt, has failed.
+    failure: String,
+}
+
+impl Routes {
+    fn in_use(&self) -> Result<Arc<Route>, String> {
+        self.relayed.as_ref().or(self.direct.as_ref()).cloned().ok_or_else(|| self.failure.clone())
     }
 }
 
 impl Link {
-    pub(super) fn new(local: Arc<LocalNode>, peer: u64, address: String) -> Self {
+    pub(super) fn new(local: Arc<LocalNode>, peer: u64, address: String, address_book: Weak<AddressBook>) -> Self {
         Self {
             local,
             peer,
+            address_book,
             address: Mutex::new(address),
             address_changed: Notify::new(),
             peer_is_up: Notify::new(),
-            session: Mutex::new(Err("not connected yet".to_owned())),
-            hello: Mutex::default(),
+            routes: Mutex::new(Routes { direct: None, relayed: None, failure: "not connected yet".to_owned() }),
+            direct_changed: Notify::new(),
             skew_estimator: Mutex::default(),
             sent_bytes: Arc::default(),
             connects: AtomicU64::new(0),
         }
     }
 
-    pub(super) fn address(&self) -> String {
+    fn address(&self) -> String {
         lock(&self.address).clone()
     }
 
@@ -70,11 +85,12 @@ impl Link {
     /// The peer has connected to this node and sent its address. Connects to it without further delay. Refuses a second
     /// process with the number of the peer.
     pub(super) fn on_hello(&self, address: &str) -> Result<(), String> {
-        let live = lock(&self.hello).address.clone();
-        if self.session().is_ok() && live != address {
+        if let Ok(route) = self.route()
+            && route.hello.address != address
+        {
+            let (peer, live) = (self.peer, &route.hello.address);
             return Err(format!(
-                "node {} runs at {live}, so {address} has a copy of its data folder; stop the copy",
-                self.peer
+                "node {peer} runs at {live}, so {address} has a copy of its data folder; stop the copy"
             ));
         }
         if !address.is_empty() {
@@ -85,50 +101,36 @@ impl Link {
         Ok(())
     }
 
-    /// The present session, or why there is none.
-    pub(super) fn session(&self) -> Result<Arc<Session>, String> {
-        lock(&self.session).clone()
-    }
-
-    pub(super) fn set_connected(&self, session: Arc<Session>, hello: Hello) {
-        self.connects.fetch_add(1, Ordering::Relaxed);
-        *lock(&self.hello) = hello;
-        *lock(&self.session) = Ok(session);
-        tracing::info!(peer = self.peer, address = %self.address(), "connected to a peer");
-    }
-
-    /// Closes the present session. Logs the reason only if it is new, since each failed attempt to connect calls this.
-    fn set_disconnected(&self, reason: &str) {
-        let previous = std::mem::replace(&mut *lock(&self.session), Err(reason.to_owned()));
-        if let Ok(session) = &previous {
-            session.close(reason);
-        }
-        if previous.err().is_none_or(|previous| previous != reason) {
-            tracing::warn!(peer = self.peer, address = %self.address(), %reason, "not connected to a peer");
-        }
-    }
-
-    fn close_session(&self) {
-        if self.session().is_ok() {
-            self.set_disconnected("the connection was closed");
-        }
+    /// The route that requests take, or why there is none.
+    pub(super) fn route(&self) -> Result<Arc<Route>, String> {
+        lock(&self.routes).in_use()
     }
 
     /// Runs until it is dropped, or the peer says that this node was removed from the cluster.
     pub(super) async fn keep_connected(self: Arc<Self>) {
+        tokio::select! {
+            biased;
+            () = self.keep_direct() => {}
+            never = self.keep_relayed() => match never {},
+        }
+        self.end_relayed("the peer refuses this node");
+    }
+
+    async fn keep_direct(&self) {
         let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         loop {
             let start = Instant::now();
             tokio::select! {
                 biased;
-                reason = exchange::run(&self) => {
-                    self.set_disconnected(&reason);
+                reason = self.run_direct() => {
                     if reason.contains(REMOVED) {
                         return;
                     }
                 }
                 () = self.address_changed.notified() => {
-                    self.close_session();
+                    if self.has_direct() {
+                        self.end_direct("the connection was closed");
+                    }
                     backoff.reset();
                     continue;
                 }
@@ -138,32 +140,138 @@ impl Link {
             }
             tokio::select! {
                 biased;
-                () = tokio::time::sleep(with_jitter(backoff.next_delay())) => {}
+                () = sleep(with_jitter(backoff.next_delay())) => {}
                 () = self.address_changed.notified() => backoff.reset(),
                 () = self.peer_is_up.notified() => backoff.reset(),
             }
         }
     }
 
+    /// Connects to the peer, and exchanges messages until the connection fails. Returns the reason.
+    async fn run_direct(&self) -> String {
+        let mut exchange = match self.open_direct().await {
+            Ok(exchange) => exchange,
+            Err(reason) => {
+                self.end_direct(&reason);
+                return reason;
+            }
+        };
+        self.connects.fetch_add(1, Ordering::Relaxed);
+        lock(&self.routes).direct = Some(Arc::clone(&exchange.route));
+        self.direct_changed.notify_one();
+        tracing::info!(peer = self.peer, address = %self.address(), "connected to a peer");
+        let reason = exchange.receive(self).await;
+        self.end_direct(&reason);
+        reason
+    }
+
+    /// Tries all IP addresses of the peer's name at once.
+    async fn open_direct(&self) -> Result<Exchange, String> {
+        let endpoints = self.local.connector.resolve(&self.address()).await?;
+        let open = |endpoint| Exchange::open(self, Hop { node: self.peer, endpoint });
+        first_success(endpoints.into_iter().map(open)).await
+    }
+
+    /// Logs the reason only if it is new, since each failed attempt to connect calls this.
+    fn end_direct(&self, reason: &str) {
+        let mut routes = lock(&self.routes);
+        let ended = routes.direct.take();
+        let is_new = ended.is_some() || routes.failure != reason;
+        reason.clone_into(&mut routes.failure);
+        drop(routes);
+        if let Some(route) = ended {
+            route.session.close(reason);
+            self.direct_changed.notify_one();
+        }
+        if is_new {
+            tracing::warn!(peer = self.peer, address = %self.address(), %reason, "not connected to a peer");
+        }
+    }
+
+    fn has_direct(&self) -> bool {
+        lock(&self.routes).direct.is_some()
+    }
+
+    /// Waits until there is a direct connection, or until there is none.
+    async fn wait_for_direct(&self, is_open: bool) {
+        while self.has_direct() != is_open {
+            self.direct_changed.notified().await;
+        }
+    }
+
+    async fn keep_relayed(&self) -> Infallible {
+        loop {
+            self.wait_for_direct(false).await;
+            tokio::select! {
+                biased;
+                () = self.wait_until_direct_is_stable() => {}
+                never = self.run_relays() => match never {},
+            }
+            self.end_relayed("the direct connection works again");
+        }
+    }
+
+    async fn wait_until_direct_is_stable(&self) {
+        loop {
+            self.wait_for_direct(true).await;
+            if timeout(STABLE_AFTER, self.wait_for_direct(false)).await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Opens a relayed stream whenever there is no route.
+    async fn run_relays(&self) -> Infallible {
+        let mut backoff = Backoff::new(RELAY_DELAY, BACKOFF_MAX);
+        loop {
+            sleep(backoff.next_delay()).await;
+            if self.has_direct() {
+                backoff.reset();
+                continue;
+            }
+            match first_success(self.relays().into_iter().map(|relay| Exchange::open(self, relay))).await {
+                // A direct connection that was faster may already have requests.
+                Ok(_) if self.has_direct() => {}
+                Ok(mut exchange) => {
+                    self.connects.fetch_add(1, Ordering::Relaxed);
+                    lock(&self.routes).relayed = Some(Arc::clone(&exchange.route));
+                    let relay = exchange.route.first_hop.node;
+                    tracing::warn!(peer = self.peer, relay, "connected to a peer through a relay");
+                    self.end_relayed(&exchange.receive(self).await);
+                    backoff.reset();
+                }
+                Err(reason) => tracing::debug!(peer = self.peer, reason, "no node can relay to a peer"),
+            }
+        }
+    }
+
+    /// The other peers whose direct connection is in use. That leaves out a link that flaps.
+    fn relays(&self) -> Vec<Hop> {
+        let Some(address_book) = self.address_book.upgrade() else { return Vec::new() };
+        let direct_hop = |link: &Self| Some(link.route().ok()?.first_hop.clone()).filter(|hop| hop.node == link.peer);
+        lock(&address_book).values().filter_map(|running| direct_hop(&running.link)).collect()
+    }
+
+    fn end_relayed(&self, reason: &str) {
+        let Some(route) = lock(&self.routes).relayed.take() else { return };
+        route.session.close(reason);
+        tracing::info!(peer = self.peer, relay = route.first_hop.node, reason, "stopped using a relay");
+    }
+
     /// The peer's release while it is connected.
     pub(super) fn release(&self) -> Option<Release> {
-        let connected = self.session().is_ok();
-        connected.then(|| release(&lock(&self.hello)))
+        Some(release(&self.route().ok()?.hello))
     }
 
     /// The peer's build while it is connected.
     pub(super) fn build(&self) -> Option<Build> {
-        self.session().ok()?;
-        build(&lock(&self.hello))
+        build(&self.route().ok()?.hello)
     }
 
     /// The names of the settings in which the peer differs from this node, while it is connected.
     pub(super) fn other_settings(&self) -> Vec<String> {
-        if self.session().is_err() {
-            return Vec::new();
-        }
-        let hello = lock(&self.hello);
-        let differs = |own: &&Setting| hello.settings.iter().any(|other| other.name == own.name && other != *own);
+        let Ok(route) = self.route() else { return Vec::new() };
+        let differs = |own: &&Setting| route.hello.settings.iter().any(|other| other.name == own.name && other != *own);
         self.local.settings.iter().filter(differs).map(|own| own.name.clone()).collect()
     }
 
@@ -172,12 +280,19 @@ impl Link {
     }
 
     pub(super) fn stats(&self) -> PeerStats {
-        let session = self.session();
-        let (pending_requests, queued_bytes) = session.as_ref().map_or((0, 0), |session| session.load());
+        let routes = lock(&self.routes);
+        let route = routes.in_use();
+        let broken_link = routes
+            .relayed
+            .as_ref()
+            .map(|route| BrokenLink { relay: route.first_hop.node, why: routes.failure.clone() });
+        drop(routes);
+        let (pending_requests, queued_bytes) = route.as_ref().map_or((0, 0), |route| route.session.load());
         PeerStats {
             peer: self.peer,
             address: self.address(),
-            disconnected: session.err(),
+            disconnected: route.err(),
+            broken_link,
             connects: self.connects.load(Ordering::Relaxed),
             pending_requests,
             queued_bytes,

@@ -4,7 +4,8 @@
 //! share the stream: requests are sent in batches, and the responses come back in any order (`session`). When a stream
 //! breaks, its pending requests fail at once. Only the caller knows whether it is safe to repeat one.
 //!
-//! In the other direction, the node accepts connections of its peers (`listener`) and processes their requests (`serve`).
+//! In the other direction, the node accepts connections of its peers (`listener`) and processes their requests (`serve`). If two
+//! nodes cannot connect to each other, a third one passes their streams on (`relay`).
 
 mod client;
 mod exchange;
@@ -13,6 +14,7 @@ mod link;
 mod listener;
 mod node_info;
 mod node_key;
+mod relay;
 mod secret;
 mod send_queue;
 mod serve;
@@ -34,6 +36,7 @@ use quorate_raft::raft::{PeerCallError, RaftGroups, ReplicaStats, Transport};
 use tokio::sync::watch;
 
 pub use client::Connector;
+use exchange::Route;
 pub use hello::{Build, LocalNode};
 use link::Link;
 pub use listener::{JoinHandler, PeerListener};
@@ -49,11 +52,13 @@ const REMOVED: &str = "was removed from the cluster";
 /// The connections of this node to its peers.
 pub struct Peers {
     local: Arc<LocalNode>,
-    /// By the number of the peer.
-    address_book: Mutex<BTreeMap<u64, RunningLink>>,
+    address_book: Arc<AddressBook>,
     /// Nodes that were removed from the cluster. Their connections are closed and refused.
     removed: watch::Sender<BTreeSet<u64>>,
 }
+
+/// The link to each peer, by its number.
+type AddressBook = Mutex<BTreeMap<u64, RunningLink>>;
 
 struct RunningLink {
     link: Arc<Link>,
@@ -66,6 +71,8 @@ pub struct PeerStats {
     pub address: String,
     /// Why the peer is not connected.
     pub disconnected: Option<String>,
+    /// Set while the peer is connected through a relay.
+    pub broken_link: Option<BrokenLink>,
     /// How often this node connected to the peer.
     pub connects: u64,
     /// Requests without a response yet.
@@ -76,9 +83,17 @@ pub struct PeerStats {
     pub sent_bytes: u64,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BrokenLink {
+    /// The node to which this one sends its messages for the peer.
+    pub relay: u64,
+    /// Why the direct connection has failed.
+    pub why: String,
+}
+
 impl Peers {
     pub fn new(local: LocalNode) -> Arc<Self> {
-        Arc::new(Self { local: Arc::new(local), address_book: Mutex::default(), removed: watch::Sender::default() })
+        Arc::new(Self { local: Arc::new(local), address_book: Arc::default(), removed: watch::Sender::default() })
     }
 
     /// Id of the cluster.
@@ -87,8 +102,8 @@ impl Peers {
     }
 
     /// Checks the first message of a peer that has connected to this node. Connects to the peer's present address without further
-    /// delay. Returns the peer's number, or why it is refused.
-    fn on_hello(&self, hello: Option<Hello>, session: &TlsSession) -> Result<u64, String> {
+    /// delay. Returns the peer's hello, or why it is refused. `session`: that of the connection, or `None` if the hello was relayed.
+    fn on_hello(&self, hello: Option<Hello>, session: Option<&TlsSession>) -> Result<Hello, String> {
         // First, because a node that was away for long may expect other numbers at the present addresses.
         if let Some(hello) = &hello
             && hello.cluster == self.local.cluster
@@ -96,11 +111,18 @@ impl Peers {
         {
             return Err(format!("node {} {REMOVED}", hello.node));
         }
-        let hello = self.local.check_hello(hello, None, session)?;
+        let hello = match session {
+            Some(session) => self.local.check_hello(hello, None, session)?,
+            None => self.local.check_relayed_hello(hello, None)?,
+        };
         if let Some(running) = lock(&self.address_book).get(&hello.node) {
             running.link.on_hello(&hello.address)?;
         }
-        Ok(hello.node)
+        Ok(hello)
+    }
+
+    fn route(&self, peer: u64) -> Result<Arc<Route>, String> {
+        lock(&self.address_book).get(&peer).ok_or("it is not in the address book")?.link.route()
     }
 
     /// How far this node's system clock is ahead of the majority's, in milliseconds. `groups`: this node's replicas, the
@@ -130,7 +152,8 @@ impl Peers {
         if let Some(running) = address_book.get(&node) {
             return running.link.set_address(address);
         }
-        let link = Arc::new(Link::new(Arc::clone(&self.local), node, address.to_owned()));
+        let link =
+            Arc::new(Link::new(Arc::clone(&self.local), node, address.to_owned(), Arc::downgrade(&self.address_book)));
         let task = tokio::spawn(Arc::clone(&link).keep_connected());
         address_book.insert(node, RunningLink { link, _task: AbortOnDropHandle::new(task) });
     }
@@ -151,10 +174,10 @@ impl Peers {
         self.removed.send_if_modified(|removed| removed.remove(&node));
     }
 
-    /// The peers without a connection.
+    /// The peers that this node reaches neither directly nor through a relay.
     pub fn disconnected(&self) -> Vec<u64> {
         let address_book = lock(&self.address_book);
-        address_book.iter().filter(|(_, running)| running.link.session().is_err()).map(|(peer, _)| *peer).collect()
+        address_book.iter().filter(|(_, running)| running.link.route().is_err()).map(|(peer, _)| *peer).collect()
     }
 
     /// The peers whose processes have ended: nothing listens at their addresses.
@@ -237,11 +260,7 @@ pub fn raft_handler(groups: Arc<RaftGroups>) -> RequestHandler {
 
 impl Transport for Peers {
     fn call(&self, peer: u64, group: GroupId, request: Vec<u8>) -> BoxFuture<'static, Result<Vec<u8>, PeerCallError>> {
-        let session = match lock(&self.address_book).get(&peer) {
-            Some(running) => running.link.session(),
-            None => Err("it is not in the address book".to_owned()),
-        };
-        match session.and_then(|session| session.call(group, request)) {
+        match self.route(peer).and_then(|route| Arc::clone(&route.session).call(group, request)) {
             Ok(response) => Box::pin(response),
             Err(why) => Box::pin(std::future::ready(Err(PeerCallError { peer, may_have_run: false, why }))),
         }

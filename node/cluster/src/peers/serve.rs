@@ -8,7 +8,9 @@ use std::sync::{Arc, Mutex};
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, TryStreamExt as _, stream};
 use quorate_env::clock::Clock;
-use quorate_env::network::limits::{ACTIVE_REQUEST_BYTES_MAX, ACTIVE_REQUESTS_MAX, BODY_BYTES_MAX, CONNECT_TIMEOUT};
+use quorate_env::network::limits::{
+    ACTIVE_REQUEST_BYTES_MAX, ACTIVE_REQUESTS_MAX, BODY_BYTES_MAX, CONNECT_TIMEOUT, PADDING_BYTES,
+};
 use quorate_env::network::{Frames, PeerService, TlsSession};
 use quorate_env::trace::continue_trace;
 use quorate_proto::peers::response::Outcome;
@@ -51,10 +53,26 @@ impl PeerService for PeerListener {
             return Err(not_in_a_cluster());
         };
         let received_ms = peers.local.clock.system_now().0;
-        let peer = peers.on_hello(first.hello, session).map_err(refuse)?;
+        let neighbour = peers.on_hello(first.hello, Some(session)).map_err(refuse)?;
+        let hello = peers.local.hello(neighbour.node, session);
+        let (mut senders, mut relayed_hello) = (vec![neighbour.node], None);
+        if let Some(origin) = first.relayed.first().cloned() {
+            // A node whose key is not known yet speaks only for itself.
+            if origin.node != neighbour.node && !peers.knows(neighbour.node) {
+                return Err(refuse(format!("node {} is not a member, so it cannot relay", neighbour.node)));
+            }
+            if origin.receiver != peers.local.number {
+                let relayed = first.relayed.into_iter().chain([neighbour]).collect();
+                return peers.relay(origin.receiver, relayed, hello, requests).await.map_err(Status::unavailable);
+            }
+            let origin = peers.on_hello(Some(origin), None).map_err(refuse)?;
+            senders.push(origin.node);
+            relayed_hello = Some(peers.local.hello(origin.node, &TlsSession::default()));
+        }
         let stream = Arc::new(IncomingStream {
             clock: Arc::clone(&peers.local.clock),
             handler,
+            padding_bytes: AtomicUsize::new(PADDING_BYTES),
             queue: SendQueue::new(),
             last_request_ms: Mutex::new((first.clock_ms, received_ms)),
             active_requests: AtomicUsize::new(0),
@@ -66,11 +84,11 @@ impl PeerService for PeerListener {
                 biased;
                 () = receiver.receive(requests) => {}
                 // The peer connects again, and reads in the refusal that it was removed.
-                _ = removed.wait_for(|removed| removed.contains(&peer)) => {}
+                _ = removed.wait_for(|removed| senders.iter().any(|sender| removed.contains(sender))) => {}
             }
             receiver.queue.close();
         });
-        Ok(stream.response_batches(peers.local.hello(peer, session)))
+        Ok(stream.response_batches(hello, relayed_hello))
     }
 
     async fn node_info(&self) -> Result<NodeInfoResponse, Status> {
@@ -132,31 +150,41 @@ struct IncomingStream {
     queue: SendQueue<Response>,
     /// The peer's clock when it sent its last batch, and this node's clock when it received it.
     last_request_ms: Mutex<(i64, i64)>,
+    /// For the next batch of responses.
+    padding_bytes: AtomicUsize,
     active_requests: AtomicUsize,
     active_request_bytes: AtomicUsize,
 }
 
 impl IncomingStream {
     /// Sends the hello, and then responses as soon as there are any.
-    fn response_batches(self: Arc<Self>, hello: Hello) -> Frames<ResponseBatch> {
-        let first = self.response_batch(Some(hello), Vec::new());
+    fn response_batches(self: Arc<Self>, hello: Hello, relayed: Option<Hello>) -> Frames<ResponseBatch> {
+        let first = ResponseBatch { hello: Some(hello), relayed, ..self.response_batch(Vec::new()) };
         let rest = stream::unfold(self, |stream| async move {
             let responses = stream.queue.next_batch(|_| true).await?;
-            Some((stream.response_batch(None, responses), stream))
+            Some((stream.response_batch(responses), stream))
         });
         stream::once(ready(first)).chain(rest).map(Ok).boxed()
     }
 
-    fn response_batch(&self, hello: Option<Hello>, responses: Vec<Response>) -> ResponseBatch {
+    fn response_batch(&self, responses: Vec<Response>) -> ResponseBatch {
         let (last_request_clock_ms, last_request_received_ms) = *lock(&self.last_request_ms);
         let clock_ms = self.clock.system_now().0;
-        ResponseBatch { hello, clock_ms, last_request_clock_ms, last_request_received_ms, responses }
+        ResponseBatch {
+            clock_ms,
+            last_request_clock_ms,
+            last_request_received_ms,
+            responses,
+            padding: vec![0; self.padding_bytes.swap(0, Ordering::Relaxed)],
+            ..ResponseBatch::default()
+        }
     }
 
     /// Receives requests until the peer closes the stream.
     async fn receive(self: &Arc<Self>, mut requests: Frames<RequestBatch>) {
         while let Ok(Some(batch)) = requests.try_next().await {
             *lock(&self.last_request_ms) = (batch.clock_ms, self.clock.system_now().0);
+            self.padding_bytes.fetch_max(batch.padding.len().min(PADDING_BYTES), Ordering::Relaxed);
             if batch.requests.is_empty() {
                 // The peer compares the clocks.
                 self.queue.request_batch();

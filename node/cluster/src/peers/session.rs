@@ -1,10 +1,10 @@
 //! The requests on one stream to a peer. Each has a number and waits for the response with the same number.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
-use quorate_env::network::limits::{BODY_BYTES_MAX, PENDING_GROUP_REQUESTS_MAX, PENDING_REQUESTS_MAX};
+use quorate_env::network::limits::{BODY_BYTES_MAX, PADDING_BYTES, PENDING_GROUP_REQUESTS_MAX, PENDING_REQUESTS_MAX};
 use quorate_env::trace::trace_parent;
 use quorate_proto::GroupId;
 use quorate_proto::peers::response::Outcome;
@@ -22,6 +22,7 @@ pub(super) struct Session {
     peer: u64,
     queue: SendQueue<Request>,
     pending: Mutex<PendingRequests>,
+    wants_padding: AtomicBool,
     /// Of all sessions with the peer.
     sent_bytes: Arc<AtomicU64>,
 }
@@ -84,7 +85,23 @@ impl PendingRequests {
 
 impl Session {
     pub(super) fn new(peer: u64, sent_bytes: Arc<AtomicU64>) -> Arc<Self> {
-        Arc::new(Self { peer, queue: SendQueue::new(), pending: Mutex::default(), sent_bytes })
+        Arc::new(Self {
+            peer,
+            queue: SendQueue::new(),
+            pending: Mutex::default(),
+            wants_padding: AtomicBool::new(false),
+            sent_bytes,
+        })
+    }
+
+    /// Tests whether large packets still arrive: the next batch gets padding, and so does the peer's response.
+    pub(super) fn send_padding(&self) {
+        self.wants_padding.store(true, Ordering::Relaxed);
+        self.queue.request_batch();
+    }
+
+    pub(super) fn take_padding(&self) -> Vec<u8> {
+        if self.wants_padding.swap(false, Ordering::Relaxed) { vec![0; PADDING_BYTES] } else { Vec::new() }
     }
 
     /// Queues the request before it returns, so requests are sent in the order of the calls. Fails if the request cannot be sent.

@@ -37,6 +37,8 @@ pub struct StoreHealth {
     pub damage: Option<String>,
     /// Average duration of recent flushes, or that of the running one if it is longer.
     pub flush_duration: Duration,
+    /// How long the present flush has been running. Zero if there is none.
+    pub running_flush: Duration,
     /// Number of flushes since the start.
     pub flush_count: u64,
     /// Total duration of these flushes.

@@ -23,7 +23,7 @@ pub const ACTIVE_REQUEST_BYTES_MAX: usize = 128 << 20;
 /// Incoming connections.
 pub const CONNECTIONS_MAX: usize = 256;
 
-/// For a new connection, until both sides have sent their hello.
+/// For each step of a new connection: the lookup of the name, the handshakes of TCP and TLS, and the hellos.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Adding a node is a write to the catalog.
 pub const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
@@ -33,6 +33,12 @@ pub const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause before the next attempt to connect.
 pub const BACKOFF_MIN: Duration = Duration::from_millis(50);
 pub const BACKOFF_MAX: Duration = Duration::from_secs(2);
+/// Pause before a node looks for a relay. Most broken connections are open again by then.
+pub const RELAY_DELAY: Duration = Duration::from_millis(200);
+/// A relay stays in use until the direct connection has lasted this long, so that a flapping link interrupts calls only once.
+pub const STABLE_AFTER: Duration = Duration::from_secs(10);
+/// Size of the padding in the first batch of a stream. Larger than a jumbo frame.
+pub const PADDING_BYTES: usize = 10 << 10;
 /// How often an idle connection compares the clocks.
 pub const CLOCK_INTERVAL: Duration = Duration::from_secs(1);
 

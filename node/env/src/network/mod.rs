@@ -3,6 +3,7 @@
 
 pub mod limits;
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
@@ -17,8 +18,11 @@ pub type Frames<T> = BoxStream<'static, Result<T, Status>>;
 
 /// Opens connections to other nodes.
 pub trait Network: Send + Sync {
-    /// `address`: host and port. The error contains [`REFUSED`] if no process listens there.
-    fn dial<'a>(&'a self, address: &'a str) -> BoxFuture<'a, Result<Connection, String>>;
+    /// Looks up the host of `address`, which is a host and a port. A slow lookup goes on if the caller stops waiting.
+    fn resolve<'a>(&'a self, address: &'a str) -> BoxFuture<'a, Result<Vec<SocketAddr>, String>>;
+
+    /// The error contains [`REFUSED`] if no process listens there.
+    fn dial<'a>(&'a self, endpoint: &'a Endpoint) -> BoxFuture<'a, Result<Connection, String>>;
 
     /// When other nodes stop accepting the certificate of this node, in seconds since 1970. `None` without TLS.
     fn certificate_expiry(&self) -> Option<u64>;
@@ -27,6 +31,14 @@ pub trait Network: Send + Sync {
     fn certificate_problem(&self) -> Option<String> {
         None
     }
+}
+
+/// One way to reach an address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Endpoint {
+    /// Host and port. The peer's certificate must be for this host.
+    pub address: String,
+    pub socket: SocketAddr,
 }
 
 /// Accepts the connections of other nodes and passes their calls to the service, until the future is dropped.
@@ -61,6 +73,9 @@ pub struct TlsSession(pub Vec<u8>);
 
 /// Part of the system's error when no process listens at an address.
 pub const REFUSED: &str = "Connection refused";
+
+/// Part of the error when the lookup of a host name takes too long.
+pub const SLOW_LOOKUP: &str = "DNS has not answered for its host name";
 
 /// Adds what an operator can do about a failed connection, and says which of the two nodes refuses a certificate.
 pub fn explain(reason: &str) -> String {

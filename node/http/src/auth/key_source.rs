@@ -4,7 +4,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use jsonwebtoken::{Algorithm, DecodingKey};
-use reqwest::Method;
 use tokio::time::Instant;
 
 use super::health::Outage;
@@ -131,8 +130,8 @@ impl RemoteKeys {
     }
 
     async fn fetch_now(&self) -> Result<(), String> {
-        let set = self.provider.send(self.provider.request(Method::GET)).await;
-        let keys = set.and_then(|set| KeySet::parse(&set));
+        let set = self.provider.key_set().await;
+        let keys = set.and_then(|(set, _)| KeySet::parse(&set));
         *self.error.lock().unwrap_or_else(PoisonError::into_inner) = keys.as_ref().err().cloned();
         let keys = keys.inspect_err(|error| {
             tracing::warn!(error, "cannot fetch the keys of a token issuer");

@@ -23,7 +23,7 @@ impl IssuerProbe {
     /// Reads the files that the settings name.
     pub fn new(config: &IssuerConfig) -> Result<Self, String> {
         let metrics = ProviderMetrics::default();
-        let discovery = format!("{}/.well-known/openid-configuration", config.issuer.trim_end_matches('/'));
+        let discovery = super::provider::discovery_url(&config.issuer);
         let url = config
             .jwks_url
             .as_ref()
@@ -62,8 +62,8 @@ impl IssuerProbe {
     /// Also says where it is from.
     async fn key_set(&self) -> Result<(Value, String), String> {
         let config = &self.issuer.config;
-        if let (Some(url), Some(provider)) = (&config.jwks_url, &self.provider) {
-            return Ok((provider.send(provider.request(Method::GET)).await?, format!("at {url}")));
+        if let (Some(_), Some(provider)) = (&config.jwks_url, &self.provider) {
+            return provider.key_set().await.map(|(set, url)| (set, format!("at {url}")));
         }
         let Some(file) = &config.jwks_file else {
             return Ok((config.jwks.clone().unwrap_or_default(), "in the settings".to_owned()));

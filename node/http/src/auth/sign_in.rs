@@ -187,7 +187,7 @@ fn log(Refusal { error, detail }: Refusal) -> AuthError {
 
 impl SignIn {
     pub fn new(issuer: &IssuerConfig, config: &SignInConfig, metrics: &ProviderMetrics) -> Result<Self, String> {
-        let url = format!("{}/.well-known/openid-configuration", issuer.issuer.trim_end_matches('/'));
+        let url = super::provider::discovery_url(&issuer.issuer);
         let provider = Provider::new(issuer, &url, metrics).map_err(|error| format!("{error:#}"))?;
         Ok(Self {
             config: config.clone(),

@@ -6,7 +6,7 @@
 
 use axum::body::Bytes;
 use rmcp::model::{ErrorData, JsonRpcError, RequestId};
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 const NO_ARGUMENTS: &[u8] = b"{}";
@@ -31,16 +31,22 @@ struct Message<'a> {
 
 #[derive(Deserialize)]
 struct Params<'a> {
-    #[serde(borrow, default)]
+    #[serde(borrow, default, deserialize_with = "present")]
     arguments: Option<&'a RawValue>,
     #[serde(rename = "name")]
     _name: String,
 }
 
+/// Keeps `null` as a value. Clients in Go send it for no arguments, and the SDK refuses it.
+fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de RawValue>, D::Error> {
+    <&RawValue>::deserialize(deserializer).map(Some)
+}
+
 /// Cuts the arguments of a tool call out of a body.
 pub fn split(body: &Bytes) -> Result<Split, Box<JsonRpcError>> {
-    if body.iter().find(|byte| !byte.is_ascii_whitespace()) == Some(&b'[') {
-        let error = ErrorData::invalid_request("batches are not supported; send one message", None);
+    // Serde would read a list as a struct.
+    if super::batch::is_batch(body) {
+        let error = ErrorData::invalid_request("a message must be an object", None);
         return Err(JsonRpcError::new(None, error).into());
     }
     let message: Message = serde_json::from_slice(body).map_err(|e| {
@@ -127,6 +133,7 @@ mod tests {
             assert_eq!(sent(split), arguments);
         }
         for none in ["null", "{}"] {
+            assert_eq!(call(none), call("{}"));
             assert_eq!(sent(call(none)), "{}");
         }
     }

@@ -28,7 +28,7 @@ use super::listen::{self, Listen};
 use super::observe::{HttpRequestId, Metrics};
 use super::serve::Stopping;
 use super::tools::Tools;
-use super::{json_rpc, transfer};
+use super::{batch, json_rpc, transfer};
 
 /// The SDK's text about a message that it cannot read is shorter.
 const ERROR_BYTES_MAX: usize = 64 << 10;
@@ -54,12 +54,16 @@ impl<H: ServerHandler + Clone + Sync> Mcp<H> {
     }
 
     /// Reads a message, and the arguments if it is a tool call.
-    async fn read(&self, body: Body, caller: &Caller) -> Result<(Bytes, Option<Arguments>), Response> {
+    async fn read(&self, parts: &Parts, body: Body, caller: &Caller) -> Result<(Bytes, Option<Arguments>), Response> {
         let too_large = || {
             let text = format!("a request may have at most {} bytes", self.calls.bodies.bytes_max);
             refuse(StatusCode::PAYLOAD_TOO_LARGE, JsonRpcError::new(None, ErrorData::invalid_request(text, None)))
         };
         match self.calls.bodies.read(body, caller).await {
+            Ok(RequestBody::Complete(body, _)) if batch::is_batch(&body) => {
+                let unanswered: batch::Unanswered = (parts.clone(), body);
+                Err((StatusCode::BAD_REQUEST, Extension(unanswered)).into_response())
+            }
             Ok(RequestBody::Complete(body, permit)) => {
                 let split = json_rpc::split(&body).map_err(|error| refuse(StatusCode::BAD_REQUEST, *error))?;
                 Ok((split.message, split.arguments.map(|arguments| Arguments::Complete(arguments, permit))))
@@ -115,7 +119,7 @@ pub async fn handle<H: ServerHandler + Clone + Sync>(
     }
     let start = Instant::now();
     let (mut parts, body) = request.into_parts();
-    let (message, arguments) = match mcp.read(body, &caller).await {
+    let (message, arguments) = match mcp.read(&parts, body, &caller).await {
         Ok(read) => read,
         Err(response) => return response,
     };

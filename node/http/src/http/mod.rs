@@ -2,6 +2,7 @@
 
 mod accept;
 mod argument_filter;
+pub mod batch;
 pub mod bearer;
 pub mod body;
 mod call;
@@ -33,7 +34,7 @@ pub use quorate_env::limit_metrics;
 
 use std::sync::Arc;
 
-use axum::middleware::from_fn_with_state;
+use axum::middleware::{from_fn, from_fn_with_state};
 use axum::routing::{any, get};
 use axum::{Extension, Router};
 use quorate_env::live::Live;
@@ -108,15 +109,17 @@ fn public_with<H: ServerHandler + Clone + Sync>(public: Public, handler: H) -> R
     let openapi = rest::openapi(&auth.public_url);
     let mcp = Router::new()
         .route("/mcp", any(mcp::handle::<H>))
+        .route("/mcp/", any(mcp::handle::<H>))
         .with_state(mcp)
         .merge(rest)
-        .route_layer(from_fn_with_state(Arc::clone(&auth), bearer::check));
+        .route_layer((from_fn(batch::answer), from_fn_with_state(Arc::clone(&auth), bearer::check)));
     let metadata = get(move |uri: axum::http::Uri| std::future::ready(auth.metadata(&uri)));
     Router::new()
         .route("/files/{id}", get(files::get))
         .with_state(Arc::new(Files { tools, stall_timeout }))
         .route("/.well-known/oauth-protected-resource", metadata.clone())
-        .route("/.well-known/oauth-protected-resource/mcp", metadata)
+        .route("/.well-known/oauth-protected-resource/mcp", metadata.clone())
+        .route("/.well-known/oauth-protected-resource/mcp/", metadata)
         .merge(mcp)
         .merge(openapi)
         .merge(pages)

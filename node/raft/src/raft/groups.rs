@@ -442,7 +442,10 @@ impl Groups for RaftGroups {
         let mut asked = Box::pin(call_peer(self.context.transport.as_ref(), node, id, &Request::Api(request)));
         match self.until_leader_changes(&group, node, &mut asked).await {
             Some(Ok(Response::Api(response))) => Ok(response),
-            Some(Ok(Response::Failed(why))) => Err(NoAnswer { why, late: None }),
+            Some(Ok(Response::Failed(why))) => {
+                group.forget_leader(node);
+                Err(NoAnswer { why, late: None })
+            }
             Some(Ok(_)) => Err(NoAnswer { why: unexpected(id).0, late: None }),
             Some(Err(error)) => {
                 group.forget_leader(node);

@@ -1,8 +1,8 @@
 //! Moves leadership between nodes. [`quorate_cluster::cluster::control`] decides about it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use openraft::ReadPolicy;
@@ -34,6 +34,8 @@ pub struct NodeHealth {
     pub unfit: Option<String>,
     /// Why clients should call other nodes. Part of `unfit`.
     pub unavailable: Option<String>,
+    /// Whether its store has failed, or its disk hangs.
+    pub has_lost_store: bool,
     /// Why groups that this node leads start no runs and accept no uploads.
     pub no_space: Option<String>,
     /// Free space on its disk, if known.
@@ -51,6 +53,10 @@ impl RaftGroups {
         }
     }
 
+    pub(super) fn has_lost_store(&self) -> bool {
+        self.health.read().unwrap_or_else(PoisonError::into_inner).has_lost_store
+    }
+
     pub fn health(&self) -> NodeHealth {
         self.health.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -64,6 +70,10 @@ impl RaftGroups {
     /// leads.
     pub async fn without_heartbeat(&self, silence: Duration) -> BTreeSet<GroupId> {
         let mut leaderless = BTreeSet::new();
+        // A replica does not answer while it flushes a vote.
+        if self.store_health().running_flush >= TRANSFER_TIMEOUT {
+            return leaderless;
+        }
         for group in self.all() {
             // Heartbeats and granted votes update this time. An error means that the replica has stopped, and cannot
             // vote anyway.
@@ -81,6 +91,16 @@ impl RaftGroups {
             }
         }
         leaderless
+    }
+
+    /// The groups in which a candidate with a shorter log has lately asked for this node's vote. With three voters and a lost leader,
+    /// only this node can win there.
+    pub fn with_outdated_candidate(&self) -> BTreeSet<GroupId> {
+        let has_one = |group: &Arc<Group>| {
+            let refused_at = *group.shared.outdated_candidate_at.lock().unwrap_or_else(PoisonError::into_inner);
+            refused_at.is_some_and(|at| at.elapsed() < SILENCE_MAX)
+        };
+        self.all().into_iter().filter(has_one).map(|group| group.id).collect()
     }
 
     /// Sets whether this node asks others for their votes. Unlike [`Self::set_candidate`], this also stops elections that have begun,

@@ -1,7 +1,8 @@
 //! Handles the requests of peers.
 
 use std::future::Future;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
+use std::time::Instant;
 
 use futures_util::FutureExt;
 use quorate_env::task::unconstrained;
@@ -66,7 +67,13 @@ impl RaftGroups {
                 voted.map(Into::into).map_or_else(|e| Response::Failed(e.to_string()), Response::Vote)
             }
             Request::PreVote(vote) => {
-                let voted = raft.pre_vote(vote.for_voter(group.vote())).await;
+                let vote = vote.for_voter(group.vote());
+                let candidates_log = vote.last_log_id;
+                let voted = raft.pre_vote(vote).await;
+                if voted.as_ref().is_ok_and(|voted| voted.last_log_id > candidates_log) {
+                    *group.shared.outdated_candidate_at.lock().unwrap_or_else(PoisonError::into_inner) =
+                        Some(Instant::now());
+                }
                 voted.map(Into::into).map_or_else(|e| Response::Failed(e.to_string()), Response::Vote)
             }
             Request::SnapshotChunk { first, bytes } => {
@@ -91,6 +98,10 @@ impl RaftGroups {
                 let transferred =
                     raft.handle_transfer_leader(transfer.into()).await.map(|result| result.map_err(Into::into));
                 transferred.map_or_else(|e| Response::Failed(group.stop_reason(&e)), Response::TransferLeader)
+            }
+            // Its replica cannot even record that it leads no more. A caller without a replica would never learn that.
+            Request::Leader(_) | Request::Api(_) if group.leads() && self.has_lost_store() => {
+                Response::Failed("its disk hangs, or has failed".to_owned())
             }
             Request::Leader(request) => Response::Leader(self.handle_as_leader(group, request).await),
             Request::AcceptsLeadership => Response::AcceptsLeadership(self.accepts_leadership(group)),

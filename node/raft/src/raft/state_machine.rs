@@ -51,6 +51,8 @@ pub(super) struct GroupShared {
     pub(super) known_timer: AtomicI64,
     /// See [`super::RaftGroups::set_electable`].
     pub(super) unelectable: AtomicBool,
+    /// See [`super::RaftGroups::with_outdated_candidate`].
+    pub(super) outdated_candidate_at: Mutex<Option<std::time::Instant>>,
     /// Why the replica has stopped.
     pub(super) fatal: OnceLock<String>,
     /// The state as of the last `Command::ComputeDigest`, and the index of this entry.

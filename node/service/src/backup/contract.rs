@@ -36,6 +36,15 @@ impl Violation {
     }
 }
 
+/// A probe for the store of the backup. It lies beside the announcements, since a policy can deny only those.
+pub fn probe_among_calls(tester: &str) -> Path {
+    probe_in(crate::announce::objects::FOLDER, tester)
+}
+
+pub(super) fn probe_in(folder: &str, tester: &str) -> Path {
+    format!("{folder}/probe-{tester}.tmp").into()
+}
+
 /// No other test may use `probe` at the same time. It can be left from an earlier one. Takes three requests in a row.
 pub async fn test(store: &dyn ObjectStore, probe: &Path) -> Vec<Violation> {
     let written = match create(store, probe).await {

@@ -30,7 +30,7 @@ use agentprocess::time::{Span, Timestamp};
 pub use hold::unknown_writes;
 pub use monitor::BackupMonitor;
 pub use new_cluster::{NewClusterGuard, is_unused};
-pub use ownership::{Consent, Stores, Takeover, owner};
+pub use ownership::{Consent, Stores, Takeover, owner, read_owners};
 pub use restore::RestoreOptions;
 pub use restored_node::RestoredNode;
 pub use run::Backup;

@@ -65,6 +65,7 @@ pub(super) fn start(shared: Shared, runner: &Runner, stop: &CancellationToken) -
         |_| schedules::Schedules::new(api, &node.schedule_metrics),
         |_| retention::Watch::new(Arc::clone(&node.control.groups), Arc::clone(api.clock()), node.retention.rules.clone(), node.retention.metrics.clone()),
         |_| waves::WidenWaves(api),
+        |_| changes::EndSubscriptions(api),
         |shard| changes::FollowChanges { api, shard: shard_number(shard), after: None },
         |shard| timers::Timers::new(groups, clock, shard),
         |shard| outbox::Outbox::new(groups, shard, &node.notifications, &node.outbox_metrics),

@@ -38,8 +38,11 @@ const GROUP_GAUGES: [MetricOf<ReplicaStats>; 8] = [
     ("group_differs", "Deprecated: use quorate_group_state_mismatch", |stats| u64::from(stats.differs)),
 ];
 
-const PEER_GAUGES: [MetricOf<PeerStats>; 5] = [
+const PEER_GAUGES: [MetricOf<PeerStats>; 6] = [
     ("peer_connected", "Whether this node is connected to the peer", |stats| u64::from(stats.disconnected.is_none())),
+    ("peer_relayed", "Whether this node reaches the peer only through another node", |stats| {
+        u64::from(stats.broken_link.is_some())
+    }),
     ("peer_waiting_bytes", "Size of the requests that wait to be sent to the peer", |stats| {
         u64::try_from(stats.queued_bytes).unwrap_or(u64::MAX)
     }),

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use quorate_cluster::cluster::topology::{Report, Topology, reported_leaders};
-use quorate_cluster::peers::{PeerStats, Peers};
+use quorate_cluster::peers::{BrokenLink, PeerStats, Peers};
+use quorate_env::network::SLOW_LOOKUP;
 use quorate_model::admin::{ClusterStatus, GroupStatus, NodeStatus, ReplicaStatus};
 use quorate_raft::raft::{RaftGroups, ReplicaStats};
 
@@ -59,12 +60,12 @@ fn node_problem(status: &NodeStatus, majority_lost: bool) -> Option<String> {
 /// `if_lost`: what to do if the node never comes back.
 fn unreachable_node(node: u64, reason: &str, if_lost: &str) -> String {
     let start = || format!("Start it again. If it is lost forever, {if_lost}");
-    let advice = refusal_advice(reason).map_or_else(start, str::to_owned);
+    let advice = connection_advice(reason).map_or_else(start, str::to_owned);
     format!("Node {node} is unreachable: {reason}. {advice}")
 }
 
-/// What to do if one of two nodes refuses the other. `None` for other reasons.
-fn refusal_advice(reason: &str) -> Option<&'static str> {
+/// What to do if a node may be running, but the other one cannot connect to it. `None` for other reasons.
+fn connection_advice(reason: &str) -> Option<&'static str> {
     let advice = [
         (
             "invalid peer certificate",
@@ -79,6 +80,7 @@ fn refusal_advice(reason: &str) -> Option<&'static str> {
             "it cannot prove",
             "Another node uses its number, or a copy of its data folder. Start only the one that joined.",
         ),
+        (SLOW_LOOKUP, "Check the name servers of the node that reports this. It connects once it has an answer."),
         ("it is node ", "Another node uses its address. Start it with its own data folder and settings."),
     ];
     advice.into_iter().find(|(part, _)| reason.contains(part)).map(|(_, advice)| advice)
@@ -88,9 +90,20 @@ fn refusal_advice(reason: &str) -> Option<&'static str> {
 /// since they are the usual cause.
 pub(super) fn peer_problems(peers: &Peers, has_faults: bool) -> Vec<String> {
     let problem = |peer: PeerStats| {
-        let reason = peer.disconnected.filter(|reason| has_faults || refusal_advice(reason).is_some())?;
+        let reason = peer.disconnected.filter(|reason| has_faults || connection_advice(reason).is_some())?;
         // This node may not know all groups that need the peer.
         Some(unreachable_node(peer.peer, &reason, "see quorate cluster status"))
+    };
+    peers.stats().into_iter().filter_map(problem).collect()
+}
+
+/// The peers that one node reaches only through a relay.
+pub(super) fn broken_links(peers: &Peers) -> Vec<String> {
+    let problem = |PeerStats { peer, address, broken_link, .. }| {
+        let BrokenLink { relay, why } = broken_link?;
+        Some(format!(
+            "its link to node {peer} is broken ({why}), so their messages go through node {relay}; check the network to {address}"
+        ))
     };
     peers.stats().into_iter().filter_map(problem).collect()
 }

@@ -9,6 +9,7 @@ use quorate_proto::peers::Setting;
 use quorate_raft::raft::{Problems, Warnings};
 use sha2::{Digest as _, Sha256};
 
+use super::problems::broken_links;
 use super::{NodeOptions, Ports};
 use crate::api::UsageLimits;
 use crate::backup::BackupMonitor;
@@ -34,6 +35,7 @@ pub(super) fn warnings(
             let effect = Problems::CANNOT_RESTART;
             format!("it {effect} or reconnect with its certificate: {why}; replace the files in cluster.tls")
         }));
+        warnings.extend(broken_links(peers));
         warnings.extend(comparison.iter().flat_map(|comparison| comparison.problems()));
         warnings
     })

@@ -1,7 +1,6 @@
-//! Tests each store with a probe object, as each node does with the store of its backup.
+//! Runs a node's checks of each store: it tests the store with a probe object, and reads who owns it.
 //!
-//! The object lies beside the folders of clusters and organizations, and its name is no file id. So nothing takes one that is left
-//! behind for data.
+//! The name of the probe is no file id and no announcement. So nothing takes one that is left behind for data.
 
 use std::path::PathBuf;
 
@@ -9,8 +8,8 @@ use object_store::ObjectStore;
 use object_store::path::Path;
 use quorate_adapters::object_storage;
 use quorate_model::outcome::Outcome;
-use quorate_service::backup::clusters;
 use quorate_service::backup::contract::{self, Violation};
+use quorate_service::backup::{clusters, read_owners};
 use reqwest::Url;
 
 use super::{Check, with_causes};
@@ -92,15 +91,20 @@ impl Purpose {
 
 /// Returns what was done.
 async fn probe(store: &dyn ObjectStore, purpose: Purpose) -> Result<String, String> {
-    let path = Path::from(format!("quorate-doctor-{}.tmp", uuid::Uuid::new_v4()));
+    let tester = format!("quorate-doctor-{}", uuid::Uuid::new_v4());
+    let is_backup = purpose == Purpose::Backup;
+    let path = if is_backup { contract::probe_among_calls(&tester) } else { Path::from(format!("{tester}.tmp")) };
     let violations = contract::test(store, &path).await;
     let faults = violations.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
     if violations.iter().any(|violation| purpose.forbids(violation)) {
         let reason = violations.iter().find_map(Violation::reason);
-        return Err(match reason.filter(|_| purpose == Purpose::Backup) {
+        return Err(match reason.filter(|_| is_backup) {
             Some(reason) => format!("{faults}. {} ({})", reason.waiting().text(), reason.name()),
             None => faults,
         });
+    }
+    if purpose != Purpose::Archive {
+        read_owners(store, is_backup).await.map_err(|error| format!("cannot read who owns the store: {error}"))?;
     }
     match purpose {
         Purpose::Backup => {

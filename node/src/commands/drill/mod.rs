@@ -58,7 +58,7 @@ const INCOMPLETE: i32 = 3;
 #[command(verbatim_doc_comment)]
 #[expect(clippy::doc_markdown, reason = "the help shows this text as it is")]
 pub(super) struct Drill {
-    /// Start three temporary nodes on this machine. Kill and restart one, then freeze and thaw one
+    /// Start three temporary nodes on this machine. Kill and restart one, freeze and thaw one, and cut a link
     #[arg(long, conflicts_with = "nodes")]
     local: bool,
     /// Move no leaders. Kill, drain or isolate a node yourself while the drill writes. With --local, type commands such as: kill 2

@@ -222,3 +222,17 @@ async fn a_store_that_ignores_the_condition_of_a_write_fails() {
     let report = doctor(&folder, &settings(&folder, &url, &mail, |name| format!("s3://{name}")), &store, &[]).await;
     report.has("backup store", "probe object", "failed", "a create-only write has overwritten an object");
 }
+
+/// S3 answers so if a policy allows only one prefix of the bucket.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_store_that_forbids_to_read_a_missing_object_fails() {
+    let (folder, posts) = (Folder::new(), Received::default());
+    let (url, (mail, _)) = (working_services(&folder, &posts).await, stand_ins::smtp("235 accepted").await);
+    for (missing, status, part) in
+        [(StatusCode::NOT_FOUND, "works", "backup there: 0"), (StatusCode::FORBIDDEN, "failed", "403")]
+    {
+        let store = stand_ins::bucket(missing).await;
+        let report = doctor(&folder, &settings(&folder, &url, &mail, |name| format!("s3://{name}")), &store, &[]).await;
+        report.has("backup store", "probe object", status, part);
+    }
+}

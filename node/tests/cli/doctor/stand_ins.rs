@@ -1,10 +1,12 @@
 //! Services on loopback that work or refuse. They end with the test's runtime.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use axum::Router;
 use axum::extract::Request;
 use axum::http::header::HOST;
+use axum::http::{Method, StatusCode, Uri};
 use axum::response::Response;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpListener;
@@ -37,6 +39,26 @@ pub async fn http(routes: impl FnOnce(String) -> Router) -> String {
     let service = routes(url.clone());
     tokio::spawn(async move { axum::serve(listener, service).await.unwrap() });
     url
+}
+
+/// The part of S3 that a probe needs. It lists and deletes nothing, and has this status for a missing object.
+pub async fn bucket(missing: StatusCode) -> String {
+    let objects = Arc::new(Mutex::new(BTreeMap::<String, String>::new()));
+    let answer = move |method: Method, uri: Uri, body: String| {
+        let (mut objects, key) = (objects.lock().unwrap(), uri.path().to_owned());
+        let (status, body) = match (method, objects.get(&key).cloned()) {
+            (Method::POST, _) => {
+                (StatusCode::OK, "<DeleteResult><Deleted><Key>any</Key></Deleted></DeleteResult>".into())
+            }
+            (Method::GET, _) if uri.query().is_some() => (StatusCode::OK, "<ListBucketResult/>".into()),
+            (Method::PUT, Some(_)) => (StatusCode::PRECONDITION_FAILED, String::new()),
+            (Method::PUT, None) => (StatusCode::OK, objects.insert(key, body).unwrap_or_default()),
+            (_, Some(content)) => (StatusCode::OK, content),
+            (_, None) => (missing, String::new()),
+        };
+        std::future::ready((status, [("etag", "\"1\""), ("last-modified", "Mon, 04 Jan 2027 08:00:00 GMT")], body))
+    };
+    http(|_| Router::new().fallback(answer)).await
 }
 
 /// A mail server that gives this answer to a login.

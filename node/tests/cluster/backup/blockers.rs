@@ -147,6 +147,25 @@ async fn a_rehearsal_without_copy_does_not_stop_production_for_good() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_store_that_hangs_does_not_stop_its_successor() {
+    let mut cluster = Cluster::with_backup_folder(1);
+    cluster.start_first(1).await;
+    cluster.publish_and_pay().await;
+    cluster.kill(0);
+    cluster.set(0, "backup.url", &json!(format!("file://{}/healthy", cluster.folder.0.display())));
+    cluster.hang(0, "paths", &cluster.backup().display().to_string());
+    cluster.start_with_hangs(0);
+    cluster.wait_for_readiness(0, &["ready\n"]).await;
+    // Each check leaves a thread in the old store.
+    tokio::time::sleep(Duration::from_secs(40)).await;
+    let blockers = cluster.status(0).await["blockers"].to_string();
+    assert!(blockers.contains(&cluster.folder_url()) && !blockers.contains("healthy"), "{blockers}");
+    cluster.operate(0, &format!("backup waive {} --yes", cluster.folder_url())).unwrap();
+    cluster.wait_for_blockers(0, &[]).await;
+    cluster.pay(&cluster.start_payment().await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_moves_to_another_store() {
     let mut cluster = Cluster::with_backup_folder(1);
     cluster.start_first(1).await;

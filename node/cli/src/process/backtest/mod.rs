@@ -146,6 +146,7 @@ impl Backtest {
         );
         results.finish()?;
         if !summary.exceeded.is_empty() {
+            quorate_worker::stderr::flush();
             std::process::exit(OVER_LIMIT);
         }
         Ok(())

@@ -200,15 +200,17 @@ async fn ask_other_nodes(connector: &Connector, settings: &BootstrapSettings, th
     members.retain(|member| settings.join_token.is_none() && !settings.join.contains(member));
     let (own, addresses): (Vec<_>, Vec<_>) =
         settings.join.iter().chain(&members).partition(|address| **address == settings.address);
-    let asked = addresses.into_iter().map(async |address| (address, connector.ask_initial_node(address).await));
+    let asked = addresses.into_iter().map(async |address| (address, connector.ask_initial_nodes(address).await));
     let (answers, mut includes_this) = (join_all(asked).await, !own.is_empty());
     // Two addresses can lead to the same node.
     let (mut nodes, mut missing) = (BTreeMap::new(), Vec::new());
-    for (address, answer) in answers {
-        match answer {
-            Ok(other) if other.node.instance == this.node.instance => includes_this = true,
-            Ok(other) => drop(nodes.insert(other.node.instance, other)),
-            Err(reason) => missing.push((address.clone(), reason)),
+    for (address, answers) in answers {
+        for answer in answers {
+            match answer {
+                Ok(other) if other.node.instance == this.node.instance => includes_this = true,
+                Ok(other) => drop(nodes.insert(other.node.instance, other)),
+                Err(reason) => missing.push((address.clone(), reason)),
+            }
         }
     }
     Answers { nodes: nodes.into_values().collect(), missing, includes_this }

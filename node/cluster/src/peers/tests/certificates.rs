@@ -137,6 +137,8 @@ async fn new_connections_use_replaced_certificates() {
     folders[1].write_certificate(HOST, &ours, &ours);
     one.wait_until_connected(2).await;
     folders[0].write_certificate(HOST, &other, &ours);
+    // A node reads the files once a second.
+    tokio::time::sleep(std::time::Duration::from_secs(3)).await;
     assert_eq!(one.call(2, CATALOG, b"x").await.unwrap(), b"x", "existing connections stay open");
     reconnect(&one, &mut two).await;
     one.wait_for_error(2, "UnknownCA").await;

@@ -7,6 +7,7 @@ mod hello;
 mod join;
 mod proxy;
 mod raft;
+mod relays;
 mod requests;
 mod upgrade;
 

@@ -3,13 +3,14 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use axum::routing::get;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use rustls::pki_types::PrivateKeyDer;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_rustls::TlsAcceptor;
 
-use super::{claims, config, jwk, sign};
+use super::{claims_with, config, jwk, sign};
 use crate::auth::{AuthError, Authenticator};
 
 /// Starts an HTTPS server for keys. It wants the bearer token `node-1`, and later `node-2`. Returns its URL and authority.
@@ -69,14 +70,17 @@ impl Drop for File {
 async fn keys_are_fetched_with_a_private_authority_and_a_token() {
     let (url, authority) = start().await;
     let (ca_file, token_file) = (File::new(&authority), File::new("node-1\n"));
+    let issuer = "https://kubernetes.default.svc.cluster.local";
+    let claims = || claims_with(&json!({ "iss": issuer }));
     let server = |ca_file: Value| {
-        let changes = json!({ "jwks": null, "jwks_url": url, "ca_file": ca_file, "jwks_token_file": token_file.0 });
+        let changes = json!({ "issuer": issuer, "jwks": null, "jwks_url": url, "ca_file": ca_file, "jwks_token_file": token_file.0 });
         Authenticator::new(&config(&changes))
     };
     let trusting = server(json!(ca_file.0)).unwrap();
     trusting.authenticate(&sign(&claims(), 1, Some("k"))).await.unwrap();
     // Kubernetes has replaced the token.
     std::fs::write(&token_file.0, "node-2").unwrap();
+    tokio::time::sleep(std::time::Duration::from_millis(2500)).await;
     super::keys::advance(std::time::Duration::from_mins(11)).await;
     trusting.authenticate(&sign(&claims(), 2, Some("k"))).await.unwrap();
 
@@ -86,4 +90,30 @@ async fn keys_are_fetched_with_a_private_authority_and_a_token() {
     let empty = File::new("no certificate");
     let errors = server(json!(empty.0)).err().unwrap();
     assert!(errors[0].message.contains("no certificate found"), "{errors:?}");
+}
+
+/// The issuer of EKS is a public server with its keys at `/keys`. That of other clusters can be a name without any server.
+#[tokio::test]
+async fn the_keys_of_a_cluster_come_from_its_issuer_if_that_has_any() {
+    for (has_discovery, key) in [(true, 7), (false, 1)] {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let issuer = format!("http://{}/id/ABC", listener.local_addr().unwrap());
+        let metadata = json!({ "issuer": issuer, "jwks_uri": format!("{issuer}/keys") });
+        let keys = async |headers: axum::http::HeaderMap| {
+            assert!(!headers.contains_key("authorization"), "the token is for the API server only");
+            axum::Json(json!({ "keys": [jwk(7, "k")] }))
+        };
+        let mut routes = axum::Router::new().route("/id/ABC/keys", get(keys));
+        if has_discovery {
+            routes = routes.route("/id/ABC/.well-known/openid-configuration", get(async || axum::Json(metadata)));
+        }
+        tokio::spawn(axum::serve(listener, routes).into_future());
+        let (url, authority) = start().await;
+        let (ca_file, token_file) = (File::new(&authority), File::new("node-1"));
+        let changes = json!({
+            "issuer": issuer, "jwks": null, "jwks_url": url, "ca_file": ca_file.0, "jwks_token_file": token_file.0,
+        });
+        let token = sign(&claims_with(&json!({ "iss": issuer })), key, Some("k"));
+        Authenticator::new(&config(&changes)).unwrap().authenticate(&token).await.unwrap();
+    }
 }

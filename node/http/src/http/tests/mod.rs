@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod access;
+mod batches;
 mod conformance;
 mod limits;
 mod listen;

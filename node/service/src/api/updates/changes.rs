@@ -16,6 +16,9 @@ use crate::runner::{Job, Next, Scope};
 /// After this time without a change, the node asks again: another node may lead the shard now.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 
+/// A node that cannot read the catalog for this long has lost the majority. An election takes less time.
+const CUT_OFF_AFTER: Duration = Duration::from_secs(4);
+
 /// Asks for the changes of a shard after a log index.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct ChangesQuery {
@@ -55,7 +58,27 @@ impl Job for FollowChanges<'_> {
     }
 }
 
+/// A node without the majority learns of no changes. This job ends its subscriptions, so that the clients go to another node.
+pub struct EndSubscriptions<'a>(pub &'a Api);
+
+impl Job for EndSubscriptions<'_> {
+    const NAME: &'static str = "subscription_health";
+    const SCOPE: Scope = Scope::Node;
+    const INTERVAL: Duration = Duration::from_secs(2);
+
+    async fn round(&mut self) -> Result<Next, String> {
+        if !self.0.subscriptions.is_empty() && !self.0.reaches_majority().await {
+            self.0.subscriptions.end_all();
+        }
+        Ok(Next::Later)
+    }
+}
+
 impl Api {
+    pub(super) async fn reaches_majority(&self) -> bool {
+        matches!(tokio::time::timeout(CUT_OFF_AFTER, self.groups.catalog_for_starts()).await, Ok(Ok(_)))
+    }
+
     async fn changes_after(&self, query: ChangesQuery) -> Result<Changes, Unavailable> {
         let group = GroupId::Shard(query.shard);
         match self.groups.leader(group) {

@@ -99,6 +99,9 @@ impl Api {
 
     /// Waits for changes of the resources that the caller can read. Omits all others.
     pub async fn subscribe(&self, caller: &Caller, uris: BTreeSet<String>) -> Result<Subscription, Refusal> {
+        if !self.reaches_majority().await {
+            return Err(retry("this node does not reach the majority of its cluster"));
+        }
         let (mut resources, mut lists) = (Vec::new(), BTreeMap::new());
         for uri in uris.into_iter().take(RESOURCES_MAX) {
             let Some(resource) = Resource::parse(&uri) else { continue };

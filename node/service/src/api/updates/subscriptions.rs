@@ -94,6 +94,7 @@ struct PendingUpdate {
     resources: u64,
     /// When to tell it. `None`: nothing has changed.
     due: Option<Instant>,
+    has_ended: bool,
 }
 
 impl Subscriber {
@@ -211,6 +212,14 @@ impl Subscriptions {
         }
     }
 
+    /// Ends the present subscriptions, so that their clients connect again.
+    pub fn end_all(&self) {
+        for Entry { subscriber, .. } in self.table().by_topic.values() {
+            subscriber.pending().has_ended = true;
+            subscriber.woken.notify_one();
+        }
+    }
+
     /// Ends all subscriptions, present and future ones.
     pub fn close(&self) {
         self.closed.store(true, Ordering::Release);
@@ -263,6 +272,9 @@ impl Subscription {
             }
             let due = {
                 let mut pending = self.subscriber.pending();
+                if pending.has_ended {
+                    return None;
+                }
                 if pending.due.is_some_and(|due| due <= Instant::now()) {
                     let PendingUpdate { resources, .. } = std::mem::take(&mut *pending);
                     let uris = self.uris.iter().enumerate().filter(|(bit, _)| resources & (1 << bit) != 0);

@@ -16,7 +16,6 @@ use tokio::time::{Instant, timeout};
 
 use super::findings::{Fault, Test};
 use super::{Role, Stores};
-use crate::announce::objects;
 use crate::backup::contract;
 use crate::runner::{Job, Next, Scope};
 
@@ -79,11 +78,16 @@ impl Stores {
         }
     }
 
-    /// The probe lies beside the announcements, since a policy can deny only those. A held cluster writes only to its own folder.
+    /// A held cluster writes only to its own folder.
     async fn test(self: Arc<Self>, url: String) {
         let was_waived = self.findings().history.is_waived(&url);
-        let folder = if self.findings().is_in_service() { objects::FOLDER } else { &self.cluster };
-        let probe = format!("{folder}/probe-{}-{}.tmp", self.cluster, self.groups.node()).into();
+        let tester = format!("{}-{}", self.cluster, self.groups.node());
+        let is_in_service = self.findings().is_in_service();
+        let probe = if is_in_service {
+            contract::probe_among_calls(&tester)
+        } else {
+            contract::probe_in(&self.cluster, &tester)
+        };
         let fault = match self.open(&url).await {
             Ok(store) => contract::test(&*store, &probe).await.iter().find_map(Fault::of),
             Err(error) => Some(Fault::Fails(error_text(error))),

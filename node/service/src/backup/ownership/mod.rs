@@ -45,6 +45,11 @@ pub async fn owner(store: &dyn ObjectStore) -> Option<String> {
     chain.owner().cloned()
 }
 
+/// What each node reads in a store before it acts. It includes objects that do not exist, which a policy can answer with a refusal.
+pub async fn read_owners(store: &dyn ObjectStore, has_announcements: bool) -> Result<(), String> {
+    Chain { reads_mark: has_announcements, ..Chain::default() }.update(store).await.map_err(error_text)
+}
+
 /// What a store is to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Role {

@@ -16,6 +16,7 @@ use quorate_env::clock::{Clock, system_time};
 use quorate_http::auth::dev::DevIssuer;
 use rustix::process::{Signal, set_parent_process_death_signal};
 
+use super::links::BreakableNetwork;
 use crate::config::LogFormat;
 use crate::dev::{Dev, cluster};
 use crate::server::signal::StopSignal;
@@ -82,7 +83,10 @@ impl Node {
         let listener = quorate_adapters::tcp::listen(address.parse()?);
         let listener = listener.with_context(|| format!("cannot listen on {address}"))?;
         let count = u16::try_from(self.peers.len())?;
-        let cluster = cluster::member(listener, &self.peers, count)?;
+        let mut cluster = cluster::member(listener, &self.peers, count)?;
+        let (folder, node, peers) = (self.dev.data.clone(), usize::from(self.index) + 1, self.peers.clone());
+        cluster.wrap_network =
+            Some(Box::new(move |network| Arc::new(BreakableNetwork::new(network, folder, node, peers))));
         let clock = Arc::new(Clock::steady(system_time, HealthLimits::default().clock_skew_ms_max));
         let options = Options {
             listen: self.public,

@@ -1,25 +1,27 @@
-//! Breaks the nodes of a local drill, by a script or by typed commands.
+//! Breaks the nodes and links of a local drill, by a script or by typed commands.
 
 use std::io::{BufRead as _, Read as _};
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use clap::ValueEnum;
+use quorate_cli::output::terminal::line;
 use quorate_model::admin::ClusterStatus;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
+use super::links::cut_file;
 use super::nodes::{COUNT, Nodes, State};
 use crate::commands::drill::ledger::{EventKind, Recorder};
 use crate::commands::drill::observer::{is_healthy, status_when};
 use crate::commands::drill::target::Target;
 
-pub(in crate::commands::drill) const COMMANDS: &str =
-    "Type kill, freeze, thaw or restart and a node from 1 to 3, such as: kill 2\nEnter alone counts the writes.";
+pub(in crate::commands::drill) const COMMANDS: &str = "Type kill, freeze, thaw or restart and a node from 1 to 3, such as: kill 2\n\
+     Type cut or repair and two nodes for the link between them, such as: cut 1 3\nEnter alone counts the writes.";
 const INPUT_BYTES_MAX: u64 = 1 << 16;
-/// The script pauses before each of its four actions, and after the last.
-const PAUSES: u32 = 5;
+/// The script pauses before each of its six actions, and after the last.
+const PAUSES: u32 = 7;
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Action {
@@ -29,7 +31,18 @@ enum Action {
     Restart,
 }
 
-/// Kills and restarts the node that leads the most, then freezes and thaws one. Cancels `stop` after `duration`, or up to `wait` later on
+#[derive(Clone, Copy, ValueEnum)]
+enum LinkAction {
+    Cut,
+    Repair,
+}
+
+enum Command {
+    Node(Action, usize),
+    Link(LinkAction, [usize; 2]),
+}
+
+/// Kills and restarts the node that leads the most, freezes and thaws one, and cuts a link. Cancels `stop` after `duration`, or up to `wait` later on
 /// a slow machine. Returns what went wrong.
 pub(in crate::commands::drill) async fn run_script(
     nodes: &mut Nodes,
@@ -53,6 +66,13 @@ pub(in crate::commands::drill) async fn run_script(
             apply(nodes, recorder, repair, usize::try_from(leader)?).await?;
         }
         tokio::join!(sleep(pause), status_when(target, is_healthy));
+        change_link(nodes, recorder, LinkAction::Cut, [1, 2])?;
+        let ((), status) = tokio::join!(sleep(pause), status_when(target, is_relaying));
+        for problem in status.problems {
+            recorder.add_event(EventKind::Node, line(&problem));
+        }
+        change_link(nodes, recorder, LinkAction::Repair, [1, 2])?;
+        tokio::join!(sleep(pause), status_when(target, is_healthy));
         Ok(())
     };
     let limited = async {
@@ -62,6 +82,11 @@ pub(in crate::commands::drill) async fn run_script(
     };
     let outcome = stop.run_until_cancelled(limited).await;
     finish(nodes, recorder, outcome, stop).await
+}
+
+/// Both ends of a broken link report it, and stay ready.
+fn is_relaying(status: &ClusterStatus) -> bool {
+    is_healthy(status) && status.nodes.iter().filter(|node| node.reason.is_some()).count() >= 2
 }
 
 /// Executes the commands from standard input until `stop`. Returns what went wrong.
@@ -74,7 +99,8 @@ pub(in crate::commands::drill) async fn follow_input(
     let commands = async {
         while let Some(line) = lines.recv().await {
             match parse(&line) {
-                Some((action, node)) => apply(nodes, recorder, action, node).await?,
+                Some(Command::Node(action, node)) => apply(nodes, recorder, action, node).await?,
+                Some(Command::Link(action, ends)) => change_link(nodes, recorder, action, ends)?,
                 None if line.trim().is_empty() => recorder.print_progress(),
                 None => eprintln!("That is not a command. {COMMANDS}"),
             }
@@ -95,11 +121,27 @@ fn input_lines() -> mpsc::Receiver<String> {
     receiver
 }
 
-fn parse(line: &str) -> Option<(Action, usize)> {
-    let words: Vec<_> = line.split_whitespace().collect();
-    let ([action, node] | [action, "node", node]) = words[..] else { return None };
-    let node = node.parse().ok().filter(|node| (1..=COUNT).contains(node))?;
-    Some((Action::from_str(action, true).ok()?, node))
+fn parse(line: &str) -> Option<Command> {
+    let words: Vec<_> = line.split_whitespace().filter(|word| *word != "node").collect();
+    let node = |word: &str| word.parse().ok().filter(|node| (1..=COUNT).contains(node));
+    match words[..] {
+        [action, target] => Some(Command::Node(Action::from_str(action, true).ok()?, node(target)?)),
+        [action, one, other] if node(one) != node(other) => {
+            Some(Command::Link(LinkAction::from_str(action, true).ok()?, [node(one)?, node(other)?]))
+        }
+        _ => None,
+    }
+}
+
+fn change_link(nodes: &Nodes, recorder: &Recorder, action: LinkAction, [one, other]: [usize; 2]) -> anyhow::Result<()> {
+    let file = cut_file(&nodes.folder, one, other);
+    let verb = match action {
+        LinkAction::Cut => std::fs::write(file, "").map(|()| "cuts")?,
+        LinkAction::Repair if file.exists() => std::fs::remove_file(file).map(|()| "repairs")?,
+        LinkAction::Repair => return Ok(()),
+    };
+    recorder.add_event(EventKind::Action, format!("The drill {verb} the link between nodes {one} and {other}."));
+    Ok(())
 }
 
 async fn apply(nodes: &mut Nodes, recorder: &Recorder, action: Action, node: usize) -> anyhow::Result<()> {
@@ -147,6 +189,7 @@ async fn finish(
     stop.cancel();
     let mut outcomes = Vec::from_iter(outcome);
     for node in 1..=COUNT {
+        outcomes.extend((1..node).map(|other| change_link(nodes, recorder, LinkAction::Repair, [other, node])));
         outcomes.push(nodes.check_for_crashes());
         outcomes.push(match nodes.state(node) {
             State::Killed => apply(nodes, recorder, Action::Restart, node).await,

@@ -1,10 +1,11 @@
 //! The temporary cluster of `quorate cluster drill --local`.
 //!
-//! Three nodes run as child processes (`nodes`, `child`). The drill or its user breaks them (`faults`). The browser and the drill's
+//! Three nodes run as child processes (`nodes`, `child`). The drill or its user breaks them and their links (`faults`, `links`). The browser and the drill's
 //! administration calls use a small load balancer (`proxy`), so any node may be down.
 
 mod child;
 mod faults;
+mod links;
 mod nodes;
 mod proxy;
 
