@@ -5,9 +5,10 @@ use serde_json::{Value, json};
 use crate::cluster::Cluster;
 use crate::ports::free_ports;
 use crate::server_process::ServerProcess;
+use crate::test_network::TestNetwork;
 use crate::{Error, command};
 
-/// An etcd cluster on loopback, for comparison.
+/// An etcd cluster, for comparison.
 pub struct EtcdCluster {
     nodes: Vec<ServerProcess>,
     urls: Vec<String>,
@@ -21,8 +22,15 @@ pub fn version() -> Result<String, Error> {
 }
 
 impl EtcdCluster {
+    /// On loopback.
     pub async fn start_in(data: &Path, size: usize) -> Result<Self, Error> {
-        let urls: Vec<_> = free_ports(2 * size)?.iter().map(|port| format!("http://127.0.0.1:{port}")).collect();
+        Self::start_on(None, data, size).await
+    }
+
+    pub async fn start_on(network: Option<&TestNetwork>, data: &Path, size: usize) -> Result<Self, Error> {
+        let host = |node| network.map_or_else(|| "127.0.0.1".to_owned(), |network| network.address(node));
+        let ports = free_ports(2 * size)?.into_iter().enumerate();
+        let urls: Vec<_> = ports.map(|(index, port)| format!("http://{}:{port}", host(index % size))).collect();
         let (client_urls, peer_urls) = urls.split_at(size);
         let members: Vec<_> = peer_urls.iter().enumerate().map(|(node, url)| format!("n{node}={url}")).collect();
         let node = |node: usize| {
@@ -37,7 +45,8 @@ impl EtcdCluster {
                 ("--initial-cluster", &members.join(",")),
             ]
             .map(|(option, value)| format!("{option}={value}"));
-            ServerProcess::new(["etcd".to_owned()].into_iter().chain(command), data.join(format!("etcd-{node}.log")))
+            let wrapper = network.into_iter().flat_map(|network| network.exec_wrapper(node));
+            ServerProcess::new(wrapper.chain(["etcd".to_owned()]).chain(command), data.join(format!("etcd-{node}.log")))
         };
         let nodes = (0..size).map(node).collect();
         let mut etcd = Self { nodes, urls: client_urls.to_vec(), http: crate::client::http(1)? };

@@ -17,10 +17,12 @@ use crate::server_process::Signal;
 use crate::stats::median;
 use crate::test_process::NAME;
 
+/// Of the request ids of [`RunStarter`]. The history of a workload beside it lacks those.
+pub(crate) const PROBE_PREFIX: &str = "failover-";
 /// The load before the first kill.
 const BASELINE: Duration = Duration::from_secs(5);
 /// How long a killed node stays down. An etcd node keeps calls for its lost leader for 7 s.
-const DOWN: Duration = Duration::from_secs(8);
+pub const DOWN: Duration = Duration::from_secs(8);
 /// How long the load goes on once all nodes are ready again.
 const RECOVERY: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_millis(20);
@@ -46,7 +48,7 @@ pub struct RunStarter(pub Vec<Client>);
 
 impl Writer for RunStarter {
     async fn write(&self, node: usize, client: usize, number: usize) -> Result<(), WriteError> {
-        let request = format!("failover-{}-{client}-{number}", std::process::id());
+        let request = format!("{PROBE_PREFIX}{}-{client}-{number}", std::process::id());
         // As many bytes as a put to etcd.
         let inputs = json!({"tag": format!("{request:-<256}")});
         let arguments = json!({"process": NAME, "inputs": inputs, "requestId": request});
@@ -178,6 +180,16 @@ impl Load {
     /// Acknowledged writes so far.
     pub fn writes(&self) -> usize {
         self.attempts.lock().iter().filter(|a| a.error.is_none()).count()
+    }
+
+    /// The longest time since `from` in which a node has acknowledged no write, for each node.
+    pub fn gaps_by_node_ms(&self, nodes: usize, from: Instant) -> Vec<u32> {
+        let (now, attempts) = (Instant::now(), self.attempts.lock());
+        let gap_ms = |node| {
+            let acknowledged = attempts.iter().filter(|a| a.node == node && a.error.is_none() && a.ended_at >= from);
+            longest_gap_ms(acknowledged.map(|a| a.ended_at).chain([from, now]))
+        };
+        (0..nodes).map(gap_ms).collect()
     }
 
     /// Starts a lost node again, waits for the recovery, and evaluates the writes since `lost_at`.

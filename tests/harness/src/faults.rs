@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use rand::RngExt;
 
 use crate::Error;
+use crate::broken_link::BrokenLink;
 use crate::cluster::Cluster;
 use crate::quorate_cluster::QuorateCluster;
 use crate::server_process::Signal;
@@ -32,7 +33,9 @@ pub enum Fault {
     OneWay,
     /// A node is cut off from its peers and from clients.
     Unplug,
-    /// Packets that a node sends are delayed or lost.
+    /// The link between two nodes breaks, while both reach the others.
+    Link,
+    /// The packets of a node are delayed or lost.
     Slow,
     FullDisk,
     /// A node runs with a wrong wall clock.
@@ -40,7 +43,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Kill,
         Self::KillLeader,
         Self::Pause,
@@ -48,6 +51,7 @@ impl Fault {
         Self::Cut,
         Self::OneWay,
         Self::Unplug,
+        Self::Link,
         Self::Slow,
         Self::FullDisk,
         Self::Skew,
@@ -63,6 +67,7 @@ impl Fault {
             Self::Cut => "cut",
             Self::OneWay => "one_way",
             Self::Unplug => "unplug",
+            Self::Link => "link",
             Self::Slow => "slow",
             Self::FullDisk => "full_disk",
             Self::Skew => "skew",
@@ -73,7 +78,8 @@ impl Fault {
     fn missing(self, testbed: &Testbed) -> Option<&String> {
         match self {
             Self::Kill | Self::KillLeader | Self::Pause | Self::Rolling => None,
-            Self::Cut | Self::OneWay | Self::Unplug | Self::Slow => testbed.network.as_ref().err(),
+            Self::Cut | Self::OneWay | Self::Unplug => testbed.network.as_ref().err(),
+            Self::Link | Self::Slow => testbed.delay_and_loss.as_ref().err(),
             Self::FullDisk => testbed.disks.as_ref().err(),
             Self::Skew => testbed.clocks.as_ref().err(),
         }
@@ -108,12 +114,18 @@ impl Fault {
                 sleep_ms(2000, 5000).await;
                 network.reconnect(node)?;
             }
+            Self::Link => {
+                let links = BrokenLink::all(cluster.size());
+                let link = links[random(links.len())];
+                link.last_for(available(&cluster.testbed.network)?, Duration::from_secs(6)).await?;
+                return Ok(link.to_string());
+            }
             Self::Slow => {
                 let network = available(&cluster.testbed.network)?;
-                let method = network.slow_down(node)?;
+                network.delay(node, 25, 15)?;
+                network.lose_packets(node, 3)?;
                 sleep_ms(2000, 5000).await;
-                network.restore_speed(node)?;
-                return Ok(format!("node {node}, {method}"));
+                network.repair(node)?;
             }
             Self::FullDisk => return fill_disk(cluster, node).await,
             Self::Skew => return shift_clock(cluster, node).await,
@@ -148,12 +160,7 @@ impl Fault {
 /// The faults that the testbed does not support, each with the reason.
 pub fn unavailable(testbed: &Testbed) -> BTreeMap<&'static str, String> {
     let missing = |fault: Fault| Some((fault.name(), fault.missing(testbed)?.clone()));
-    let mut unavailable: BTreeMap<_, _> = Fault::ALL.into_iter().filter_map(missing).collect();
-    if testbed.network.as_ref().is_ok_and(|network| !network.has_netem()) {
-        let why = "this kernel has no netem; `slow` limits the bandwidth instead";
-        unavailable.insert("delay_and_loss", why.to_owned());
-    }
-    unavailable
+    Fault::ALL.into_iter().filter_map(missing).collect()
 }
 
 async fn fill_disk(cluster: &mut QuorateCluster, node: usize) -> Result<String, Error> {
@@ -193,7 +200,7 @@ async fn shift_clock(cluster: &mut QuorateCluster, node: usize) -> Result<String
     Ok(format!("node {node}, clock off by {offset_s} s"))
 }
 
-fn available<T>(part: &Result<T, String>) -> Result<&T, Error> {
+pub fn available<T>(part: &Result<T, String>) -> Result<&T, Error> {
     part.as_ref().map_err(|why| why.clone().into())
 }
 

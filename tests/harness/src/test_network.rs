@@ -3,12 +3,20 @@
 //! To block one direction between two nodes, the sender gets a wrong hardware address for the receiver. Its packets are
 //! lost silently, as on a broken cable, while packets in the other direction still arrive.
 
+use std::collections::BTreeMap;
+use std::net::TcpStream;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
 use rand::RngExt;
 
+use crate::delay::{Delay, Plug};
 use crate::{Error, command};
 
 /// No network interface has this address.
 const UNUSED_MAC: &str = "02:00:00:00:00:00";
+const CLOSED_PORT: u16 = 9;
+const SMALL_PACKET_BYTES: u32 = 1000;
 
 /// The network is removed on drop.
 pub struct TestNetwork {
@@ -16,13 +24,14 @@ pub struct TestNetwork {
     /// The first three numbers of all addresses.
     subnet: String,
     nodes: usize,
+    delays: Mutex<BTreeMap<usize, Delay>>,
 }
 
 impl TestNetwork {
     pub fn new(nodes: usize) -> Result<Self, Error> {
         // 198.18.0.0/15 is reserved for benchmarks.
         let subnet = format!("198.18.{}", rand::rng().random_range(1..255));
-        let network = Self { bridge: format!("qf{}", std::process::id()), subnet, nodes };
+        let network = Self { bridge: format!("qf{}", std::process::id()), subnet, nodes, delays: Mutex::default() };
         network.create().map_err(|e| format!("cannot create network namespaces: {e}"))?;
         Ok(network)
     }
@@ -78,36 +87,69 @@ impl TestNetwork {
     }
 
     pub fn reconnect(&self, node: usize) -> Result<(), Error> {
-        ip(&["link", "set", &self.bridge_port(node), "master", &self.bridge])
+        let bridge = self.delays().get(&node).map_or_else(|| self.bridge.clone(), Delay::bridge);
+        ip(&["link", "set", &self.bridge_port(node), "master", &bridge])
     }
 
-    /// Whether this kernel can delay and drop packets.
-    pub fn has_netem(&self) -> bool {
-        self.add_netem(0).is_ok() && self.restore_speed(0).is_ok()
-    }
-
-    fn add_netem(&self, node: usize) -> Result<(), Error> {
-        self.add_qdisc(node, &["netem", "delay", "50ms", "30ms", "loss", "3%"])
-    }
-
-    /// Delays and drops packets that a node sends. Without `netem` in the kernel, limits the bandwidth instead, which
-    /// also delays packets and drops some. Returns a description of the method.
-    pub fn slow_down(&self, node: usize) -> Result<&'static str, Error> {
-        if self.add_netem(node).is_ok() {
-            return Ok("50 ms delay and 3 % loss");
+    /// Delays all packets from and to a node. So a round trip between two nodes takes twice the sum of their delays.
+    pub fn delay(&self, node: usize, ms: u32, jitter_ms: u32) -> Result<(), Error> {
+        let plug = Plug { namespace: self.namespace(node), port: self.bridge_port(node), bridge: self.bridge.clone() };
+        let delay = Delay::start(plug, ms, jitter_ms)?;
+        self.delays().insert(node, delay);
+        let (measured, expected) = (self.round_trip(node), Duration::from_millis(2 * u64::from(ms - jitter_ms)));
+        if measured < expected * 3 / 4 {
+            return Err(format!(
+                "a round trip to node {node} takes {measured:?}, although it should take {expected:?}"
+            )
+            .into());
         }
-        self.add_qdisc(node, &["tbf", "rate", "2mbit", "burst", "8kb", "latency", "200ms"])?;
-        Ok("bandwidth limited to 2 Mbit/s")
+        Ok(())
     }
 
-    pub fn restore_speed(&self, node: usize) -> Result<(), Error> {
-        command::run("tc", &["-n", &self.namespace(node), "qdisc", "del", "dev", "eth0", "root"]).map(drop)
+    /// The fastest of a few round trips from a client to the node.
+    pub fn round_trip(&self, node: usize) -> Duration {
+        let refusal = |_| {
+            let start = Instant::now();
+            drop(TcpStream::connect((self.address(node), CLOSED_PORT)));
+            start.elapsed()
+        };
+        (0..3).map(refusal).min().unwrap_or_default()
     }
 
-    fn add_qdisc(&self, node: usize, qdisc: &[&str]) -> Result<(), Error> {
-        let namespace = self.namespace(node);
-        let command = ["-n", &namespace, "qdisc", "add", "dev", "eth0", "root"];
-        command::run("tc", &[&command, qdisc].concat()).map(drop)
+    /// Drops this share of the packets that a node gets from other nodes.
+    pub fn lose_packets(&self, node: usize, percent: u32) -> Result<(), Error> {
+        self.drop_received(node, &format!("ip saddr != {}.254 iif eth0 numgen random mod 100 < {percent}", self.subnet))
+    }
+
+    /// Like a link with a wrong MTU.
+    pub fn drop_large_packets(&self, from: usize, to: usize) -> Result<(), Error> {
+        self.drop_received(to, &format!("ip saddr {} meta length > {SMALL_PACKET_BYTES}", self.address(from)))
+    }
+
+    fn drop_received(&self, node: usize, condition: &str) -> Result<(), Error> {
+        let chain = "add table ip faults; add chain ip faults input { type filter hook input priority 0; }";
+        self.nft(node, &format!("{chain}; add rule ip faults input {condition} drop"))
+    }
+
+    /// Ends the delay and all loss of a node.
+    pub fn repair(&self, node: usize) -> Result<(), Error> {
+        self.delays().remove(&node);
+        self.nft(node, "flush ruleset")
+    }
+
+    fn nft(&self, node: usize, commands: &str) -> Result<(), Error> {
+        ip(&["netns", "exec", &self.namespace(node), "nft", commands])
+    }
+
+    /// Tries the programs for delay and loss. Call it before the nodes start.
+    pub fn check_delay_and_loss(&self) -> Result<(), Error> {
+        self.delay(0, 5, 0)?;
+        self.lose_packets(0, 1)?;
+        self.repair(0)
+    }
+
+    fn delays(&self) -> MutexGuard<'_, BTreeMap<usize, Delay>> {
+        self.delays.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn namespace(&self, node: usize) -> String {
@@ -121,6 +163,7 @@ impl TestNetwork {
 
 impl Drop for TestNetwork {
     fn drop(&mut self) {
+        self.delays().clear();
         // Parts are missing if `create` failed.
         for node in 0..self.nodes {
             let _ = ip(&["link", "del", &self.bridge_port(node)]);

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::concurrently;
 use crate::Error;
 use crate::client::Client;
+use crate::failover::PROBE_PREFIX;
 use crate::history::{StepKey, Write};
 use crate::test_process::NAME;
 
@@ -44,7 +45,7 @@ fn check_starts(writes: &[Write], runs: &[Value], expected: &Expected) -> Vec<St
         if let Some(other) = run_by_tag.insert(tag, id) {
             violations.push(format!("request id {tag} started two runs: {other} and {id}"));
         }
-        if !expected.request_ids.contains(tag) {
+        if !expected.request_ids.contains(tag) && !tag.starts_with(PROBE_PREFIX) {
             violations.push(format!("run {id} has an unknown tag: {tag}"));
         }
     }

@@ -1,10 +1,12 @@
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use quorate_load::Error;
 use quorate_load::client::http;
+use quorate_load::cluster::Cluster as _;
 use quorate_load::etcd::{self, EtcdCluster};
 use quorate_load::etcd_client::{EtcdClient, EtcdWriter};
-use quorate_load::failover::{FailoverReport, Loss, Outage, RunStarter, measure, summary};
+use quorate_load::failover::{DOWN, FailoverReport, Load, Loss, Outage, RunStarter, measure, summary};
 use quorate_load::quorate_cluster::QuorateCluster;
 use quorate_load::test_process::AGENTS_ONLY;
 use quorate_load::testbed::Testbed;
@@ -17,12 +19,15 @@ const NODES: usize = 3;
 /// The largest accepted gap in acknowledged writes.
 const MEDIAN_TARGET_MS: f64 = 1500.0;
 const WORST_TARGET_MS: u64 = 3000;
+/// Until a drained node leads nothing.
+const DRAIN_TIME: Duration = Duration::from_secs(2);
 
 /// Returns the number of errors that clients of the remaining nodes got.
 pub(super) async fn run(options: &Options, kills: usize, data: &Path) -> Result<usize, Error> {
     let nodes = options.nodes.iter().copied().find(|nodes| *nodes > 1).unwrap_or(NODES);
     let quorate = measure_quorate(options, nodes, kills, data).await?;
     print("quorate", &quorate);
+    let drained = measure_with_drained_follower(options, nodes, kills, &data.join("drained")).await?;
     let etcd = match measure_etcd(options, nodes, kills, data).await {
         Ok(etcd) => etcd,
         Err(why) => {
@@ -40,7 +45,7 @@ pub(super) async fn run(options: &Options, kills: usize, data: &Path) -> Result<
         "{}",
         json!({"faults": 2 * kills + nodes, "violations": errors, "clients": options.agents,
                "writes_per_s": quorate.writes_per_s, "calm_gap_ms": quorate.baseline_gap_ms, "kills": summary_of_kills,
-               "freezes": summary(&quorate.freezes),
+               "freezes": summary(&quorate.freezes), "kills_beside_drained": summary(&drained),
                "rolling": summary(&quorate.rolling_restart), "targets_met": targets_met, "etcd": etcd,
                "ratio_to_etcd": {"median": ratio(median, "median_ms"), "worst": ratio(worst, "worst_ms")}})
     );
@@ -51,6 +56,36 @@ async fn measure_quorate(options: &Options, nodes: usize, kills: usize, data: &P
     let mut cluster = QuorateCluster::start_with(&options.binary, data, nodes, Testbed::shared(), &AGENTS_ONLY).await?;
     let clients = cluster.cli.agents(&http(options.agents)?, &cluster.mcp_urls(), options.agents)?;
     measure(&mut cluster, RunStarter(clients), options.agents, kills, true).await
+}
+
+/// Drains one node, and then kills the busiest leader. The drained node may be the only one with the whole log.
+async fn measure_with_drained_follower(
+    options: &Options,
+    nodes: usize,
+    kills: usize,
+    data: &Path,
+) -> Result<Vec<Outage>, Error> {
+    let mut cluster = QuorateCluster::start_with(&options.binary, data, nodes, Testbed::shared(), &AGENTS_ONLY).await?;
+    let clients = cluster.cli.agents(&http(options.agents)?, &cluster.mcp_urls(), options.agents)?;
+    let (load, mut outages) = (Load::start(RunStarter(clients), options.agents, nodes), Vec::new());
+    for drained in (0..nodes).cycle().take(kills) {
+        let (number, admin_url) =
+            (cluster.status(drained).await?["answeredBy"].to_string(), cluster.nodes[drained].admin_url.clone());
+        cluster.cli.operate(&admin_url, &["cluster", "drain", &number])?;
+        tokio::time::sleep(DRAIN_TIME).await;
+        let (leader, lost_at) = (cluster.busiest_leader().await?, Instant::now());
+        cluster.process(leader).kill().await?;
+        tokio::time::sleep(DOWN).await;
+        cluster.cli.operate(&admin_url, &["cluster", "resume", &number])?;
+        let outage = load.restart(&mut cluster, Loss::Killed(leader), lost_at).await?;
+        println!(
+            "quorate, SIGKILL of node {leader} beside the drained node {drained}: longest gap {} ms",
+            outage.gap_ms
+        );
+        outages.push(outage);
+    }
+    load.stop().await?;
+    Ok(outages)
 }
 
 /// Each round of a kill and a freeze gets a new cluster. An etcd node reads all its keys when it starts, which would take

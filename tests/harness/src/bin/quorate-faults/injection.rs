@@ -15,7 +15,7 @@ use rand::seq::SliceRandom;
 use super::Options;
 
 /// Twice the time after which a server answers that it does not know the outcome of a write.
-const GRACE: Duration = Duration::from_secs(20);
+pub(super) const GRACE: Duration = Duration::from_secs(20);
 
 /// Runs one test.
 pub(super) async fn run(options: &Options, nodes: usize, data: &Path) -> Result<Report, Error> {

@@ -2,11 +2,14 @@
 
 mod failover;
 mod injection;
+mod links;
+mod regions;
 mod replacement;
 mod transfers;
 mod upgrade;
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::Parser;
 use quorate_load::Error;
@@ -53,6 +56,12 @@ struct Options {
     /// Instead upload this much, and replace all three machines twice by the guide: one after another, and all at once
     #[arg(long, value_name = "MIB", conflicts_with_all = ["only", "seconds", "kills", "failover", "upgrade"])]
     replace_machines: Option<u32>,
+    /// Instead break each link of three nodes in each way for this long, measure how long writes stop, and compare with etcd
+    #[arg(long, value_name = "SECONDS", conflicts_with_all = ["only", "seconds", "kills", "failover", "upgrade"])]
+    links: Option<u64>,
+    /// Instead run three nodes with the delay and loss between regions for --seconds, and then lose each region
+    #[arg(long, conflicts_with_all = ["only", "kills", "failover", "upgrade", "links"])]
+    regions: bool,
     /// Keep the servers' data and logs
     #[arg(long)]
     keep: bool,
@@ -74,6 +83,12 @@ async fn run(options: &Options, data: &Path) -> Result<usize, Error> {
     }
     if let Some(mib) = options.replace_machines {
         return replacement::run(options, mib, data).await;
+    }
+    if let Some(seconds) = options.links {
+        return links::run(options, Duration::from_secs(seconds), data).await;
+    }
+    if options.regions {
+        return regions::run(options, data).await;
     }
     let mut report = Report::default();
     for nodes in &options.nodes {
