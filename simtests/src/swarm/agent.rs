@@ -128,13 +128,14 @@ impl Swarm {
         run.correctors.clear();
         run.consents.clear();
         for (route, approvals) in self.bank.policy.routes() {
-            if claim.send("submit", work(1, Some(route))).await.is_some() {
+            let Err(refusal) = requests::call(claim.write("submit", work(1, Some(route)))).await else {
                 let run = &self.bank.cases[case].run;
                 if run.proposals == 1 && dice().percent(15) {
                     backtests::check(&self.bank.policy, claim.run, &claim.view["data"], &run.orders, route);
                 }
                 return;
-            }
+            };
+            report::note(format_args!("{} may not go to {route}: {}", claim.run, refusal["issues"]));
             consents::check_refused_route(&self.bank, case, approvals);
         }
         panic!("{} can take no route", claim.run);

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::Object;
 use agentprocess::{Process, StepIndex, StepKind, Target};
+use quorate_proto::FeatureLevels;
 use quorate_proto::tools::ToolRules;
 
 use super::plan::{Action, List, Plan};
+use super::state::State;
 use super::{judge, references, state};
 use crate::gates::following;
 use crate::shard::rules;
@@ -14,6 +16,7 @@ use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates::Facts;
+use crate::shard::storage::read;
 use crate::shard::tools::event;
 use crate::store::Fatal;
 
@@ -57,9 +60,14 @@ fn of_draft(facts: Facts<'_>, rules: &ToolRules, plan: &Plan, draft: &List) -> R
     // The agent may have withdrawn an action that a later one refers to.
     let mut earlier = BTreeSet::new();
     for number in draft.numbers() {
-        let arguments = Action::of(facts, number)?.call.arguments.into();
-        let why = references::check(&arguments, &|action| earlier.contains(&action));
-        issues.extend(why.map(|why| format!("Withdraw action {number}. {why}")));
+        let Action { call, row, .. } = Action::of(facts, number)?;
+        if let Some(why) = references::check(&call.arguments.into(), &|action| earlier.contains(&action)) {
+            // A finished action needs no result any more. It can refer to a corrected action of an earlier round.
+            let is_exempt = read::feature_level(facts.store())? >= FeatureLevels::EFFECTS;
+            if !(is_exempt && State::of(facts, &row)?.is_finished()) {
+                issues.push(format!("Withdraw action {number}. {why}"));
+            }
+        }
         earlier.insert(number);
     }
     Ok(issues)

@@ -260,6 +260,29 @@ fn a_paid_correction_is_not_paid_again_with_the_agents_value() {
 }
 
 #[test]
+fn a_finished_action_can_be_proposed_again_without_the_corrected_one_that_it_refers_to() {
+    let server = TestServer::new();
+    let limit = "limits: { day: { sum: /amount, at_most: 500, per: 1d } }";
+    let run = crate::api::tests::actions::start(&server, &format!("correctable: [/amount], {limit}"));
+    run.assess(&[euros(48), after(1)], "ok");
+    run.give("kim", correct(1, "/amount", "4000"));
+    run.give("kim", APPROVE);
+    run.stopped_at(&run.claim("pay"), 3);
+    run.give("olga", Decision::Skipped { note: "Not today.".to_owned() });
+    assert_has(&run.stopped_at(&run.claim("pay"), 4), "needs the result of action 3");
+    run.give("olga", Decision::MadeByHand { reference: "T-1".to_owned() });
+    assert!(run.ledger().is_empty());
+    run.decide("fin", "rejected");
+    let claim = run.claim("assess");
+    assert_eq!([euros(48), after(1)].map(|call| run.propose(&claim, &call)), [1, 4]);
+    assert_eq!(run.route(&claim, "ok"), "");
+    run.give("kim", APPROVE);
+    // The skipped payment does not go ahead with the agent's amount unless a person says so.
+    run.stopped_at(&run.claim("pay"), 1);
+    Record::of(&run);
+}
+
+#[test]
 fn two_clusters_do_not_pay_two_corrections_of_one_proposal() {
     for values in [[Some("4000"), None], [None, Some("4000")], [Some("4000"), Some("4100")]] {
         let store = crate::api::tests::announcements::Store::default();
