@@ -295,7 +295,8 @@ impl Actions {
             if queue.contains(number) {
                 judged.queued.push(&action.arguments);
             }
-            if queue.contains(number) || (action.is_begun && !action.is_skipped) {
+            let may_have_happened = action.is_begun && (!action.is_skipped || !action.results.is_empty());
+            if queue.contains(number) || may_have_happened {
                 judged.summed.push(&action.arguments);
             }
         }

@@ -220,7 +220,7 @@ pub(crate) fn explain(facts: Facts<'_>, made_in: StepIndex, approval: &str) -> R
 }
 
 /// A digest of all that a judgement depends on. Lists, run data and approvals change only together with a completion, or with an
-/// amendment, which drops the stored judgements.
+/// amendment, which drops the stored judgements. So does the end of a skip.
 pub(super) fn basis(facts: Facts<'_>, rules: &ToolRules) -> Result<[u8; 16], Fatal> {
     let mut bytes = codec::encode(&(rules, facts.head.completions));
     // The same rules read some values in another way from this level on.

@@ -4,6 +4,7 @@
 //! the other seven are made. An action whose call has begun is skipped by settling that call.
 
 use agentprocess::{Next, StepIndex, StepKind, Work};
+use quorate_proto::FeatureLevels;
 
 use super::plan::{Action, ActionRow, Plan};
 use super::state::State;
@@ -12,6 +13,7 @@ use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates::Facts;
+use crate::shard::storage::read;
 use crate::shard::tools;
 use crate::store::Fatal;
 
@@ -46,4 +48,17 @@ pub(crate) fn record(change: &mut Change, step: StepIndex, action: u32, note: &s
     mark(change, action)?;
     let tool = Action::of(Facts::of(change), action)?.call.tool;
     change.emit(tools::event(position(step)?, ToolEvent::Skipped { action, tool, note: note.to_owned() }))
+}
+
+/// For an action whose call has happened after all. If it was skipped, the sums of its step have left it out.
+pub(crate) fn unmark(change: &mut Change, action: u32) -> Result<(), Fatal> {
+    let row = ActionRow::of(Facts::of(change), action)?;
+    if !row.is_skipped || read::feature_level(change.store)? < FeatureLevels::EFFECTS {
+        return Ok(());
+    }
+    ActionRow { is_skipped: false, ..row }.store(change, action);
+    let mut plan = Plan::of(Facts::of(change))?;
+    plan.progress.clear();
+    plan.store(change);
+    Ok(())
 }

@@ -15,7 +15,7 @@ use quorate_proto::{FeatureLevels, RunId};
 use super::demand::{BoundLimit, short_hash};
 use crate::shard::actions::plan::{Action, Plan};
 use crate::shard::actions::state::State;
-use crate::shard::actions::{make, tiers};
+use crate::shard::actions::{make, skip, tiers};
 use crate::shard::rules;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
@@ -40,8 +40,9 @@ struct Counted<'a> {
 pub(crate) fn learn(change: &mut Change, step: StepIndex, row: &mut CallRow, news: CallNews) -> Result<(), Fatal> {
     let has_counted = row.counts_for_limits();
     row.learn(news, change.head.revision + 1);
-    if has_counted || !row.counts() || row.details.action.is_none() {
-        return Ok(());
+    let Some(action) = row.details.action.filter(|_| !has_counted && row.counts()) else { return Ok(()) };
+    if row.state().is_done() {
+        skip::unmark(change, action)?;
     }
     let ToolEvent::Begun { call, rule, .. } = view::event_at(&change.journal, row.begun)? else { return Ok(()) };
     let is_approved = rule.as_ref().is_some_and(is_approved);

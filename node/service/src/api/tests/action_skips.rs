@@ -3,12 +3,14 @@
 use quorate_proto::Caller;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Decide, Decision};
+use quorate_proto::tools::CallAnswer;
 use quorate_statemachine::shard::questions::released::notes::SKIP_CHOICE;
 
 use super::action_calls::{SEND, approved};
 use super::action_limits::{ONCE, assert_has};
 use super::action_record::Record;
 use super::actions::{ABOVE_100, amount, rule, start};
+use super::outcomes::settle;
 use super::server::{TestGroups, TestServer, at, caller, text, wait};
 use super::tool_calls::{Refund, assert_refused, refusal};
 
@@ -65,6 +67,26 @@ fn an_action_that_needs_a_skipped_one_can_be_skipped_too() {
     assert_has(&refund.stopped_at(&refund.claim("pay"), 2), "needs the result of action 1");
     assert_eq!(refund.skip_as(&caller("olga")), "");
     refund.make(&refund.claim("pay"), 3, "done", "");
+}
+
+#[test]
+fn a_skipped_call_that_has_happened_counts_for_the_sum_of_a_later_list() {
+    let server = TestServer::new();
+    let refund = start(&server, "require: { /amount: { at_most: 100 } }");
+    refund.make(&approved(&refund, &[60, 30].map(amount)), 1, "failed", "No.");
+    settle(&refund, "olga", 1, CallAnswer::Skip).unwrap();
+    let claim = refund.claim("pay");
+    refund.make(&claim, 2, "done", "");
+    assert_eq!(refusal(&refund.submit(&claim, "{}")), "");
+    refund.decide("fin", "rejected");
+    let claim = approved(&refund, &[10, 20].map(amount));
+    refund.stopped_at(&claim, 3);
+    assert_eq!(refund.allow_as(&caller("olga")), "");
+    let claim = refund.claim("pay");
+    refund.make(&claim, 3, "done", "");
+
+    settle(&refund, "olga", 1, CallAnswer::Happened).unwrap();
+    assert_has(&refund.stopped_at(&claim, 4), "120");
 }
 
 #[test]
