@@ -73,8 +73,11 @@ pub async fn check(bank: &Bank) {
     let error = plant_error(&mut lines, index);
     let Some(report) = compare(&whole, bank, &lines) else { return };
     // A payment by hand can have the amount and the date of a missing one. The report then says that only those agree.
-    // If the missing one has no known outcome, the report says that the statement lacks it.
-    let is_doubt = |finding: &&Finding| [Kind::WithoutReference, Kind::NotHappened].contains(&finding.kind);
+    // If the missing one has no known outcome, the report says that the statement lacks it, or asks to check such a line.
+    let is_doubt = |finding: &&Finding| {
+        let is_unproven = finding.kind == Kind::Happened && finding.proof.is_none();
+        is_unproven || [Kind::WithoutReference, Kind::NotHappened].contains(&finding.kind)
+    };
     let mut doubts = differences(&report).chain(report.findings.iter().filter(is_doubt));
     let is_found = doubts.any(|finding| invoices_of(bank, finding).contains(&invoice));
     require!(is_found, "reconcile overlooks {error} for invoice {invoice}: {}", serde_json::json!(report.findings));

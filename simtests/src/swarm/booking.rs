@@ -6,7 +6,7 @@ use quorate_proto::FeatureLevels;
 use super::Swarm;
 use super::bank::{Consent, Entry, EntryKind, Waiver};
 use super::features::Feature;
-use super::limit::{ONCE, TOTALS};
+use super::limit::{NAMES, ONCE, TOTALS};
 use super::order::Order;
 use super::page::{Action, Page, limits_in, names_limit};
 use super::people::Button;
@@ -144,10 +144,11 @@ impl Swarm {
         let mut warns = ["passed_over_action", "announcement", "restored_step"].iter().any(|kind| page.asks(kind));
         let present = limits_in(page.note(), &self.bank.policy).into_iter();
         let mut passed: Vec<_> = present.filter(|it| it.may_be_passed_by(page.reader)).map(|it| it.name).collect();
-        // At the old level, she also waives a limit that was renamed meanwhile. It can get its name back.
+        // At the old level, she also waives a limit that was renamed or removed meanwhile. Its name can come back.
         if feature_level() < FeatureLevels::EFFECTS {
             let is_gone = |name: &&str| self.bank.policy.limits.iter().all(|limit| limit.name != *name);
-            passed.extend(TOTALS.into_iter().filter(is_gone).filter(|name| names_limit(page.note(), name)));
+            let names = NAMES.into_iter().chain([TOTALS[1]]);
+            passed.extend(names.filter(is_gone).filter(|name| names_limit(page.note(), name)));
         }
         for limit in passed {
             warns |= limit == ONCE;

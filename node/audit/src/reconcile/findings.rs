@@ -43,7 +43,7 @@ pub struct Finding {
     pub command: Option<String>,
     /// Where the call is booked, if the line proves that it happened. Otherwise a person must check it.
     #[serde(skip)]
-    pub(super) proof: Option<String>,
+    pub proof: Option<String>,
 }
 
 impl Kind {
