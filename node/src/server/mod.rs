@@ -44,6 +44,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
 pub use options::{AdminListen, ClusterOptions, LiveSettings, Options};
+pub use process_metrics::ALLOCATIONS;
 use startup::StartupRouter;
 
 use crate::version::COMMIT;

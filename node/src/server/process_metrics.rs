@@ -1,6 +1,7 @@
 //! Metrics of the process: its version, start, processor time, memory, open files and certificate.
 
 use std::fmt;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use prometheus_client::collector::Collector;
@@ -29,11 +30,16 @@ impl Collector for BuildInfo {
     }
 }
 
-#[derive(Debug)]
-struct DroppedLogLines;
+/// The allocator of the `quorate` command adds to this.
+pub static ALLOCATIONS: AtomicU64 = AtomicU64::new(0);
 
-impl Collector for DroppedLogLines {
+#[derive(Debug)]
+struct ProcessCounters;
+
+impl Collector for ProcessCounters {
     fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
+        let allocations = ConstCounter::new(ALLOCATIONS.load(Ordering::Relaxed));
+        encode_metric(&mut encoder, "allocations", "Blocks of memory that were allocated", None, &allocations)?;
         let help = "Log lines that were dropped, because the reader of standard error had stalled";
         let lines = ConstCounter::new(quorate_worker::stderr::dropped_lines());
         encode_metric(&mut encoder, "dropped_log_lines", help, None, &lines)
@@ -86,7 +92,7 @@ impl Collector for ListenerCertificate {
 pub(super) fn register(metrics: &Metrics, traces: Option<TraceMetrics>, live: &Live<LiveSettings>) {
     let start = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     metrics.register(Box::new(BuildInfo));
-    metrics.register(Box::new(DroppedLogLines));
+    metrics.register(Box::new(ProcessCounters));
     metrics.register(Box::new(ListenerCertificate(live.clone())));
     metrics.register_with_prefix("process", Box::new(ProcessMetrics { start }));
     metrics.limits.add(open_files);

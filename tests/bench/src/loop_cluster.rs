@@ -13,7 +13,9 @@ use quorate_load::testbed::Testbed;
 use serde_json::json;
 
 use super::agent_loop::{STEPS, Source, THREE_STEPS, call, work};
+use super::counters::{Instructions, totals};
 use super::phase::{Pace, Phase};
+use super::series::Row;
 
 const IDLE_CONNECTIONS_MAX: usize = 1000;
 
@@ -48,23 +50,25 @@ impl LoopCluster {
     }
 
     pub(super) async fn run(&mut self, source: Source, pace: Pace, duration: Duration) -> Result<Phase, Error> {
-        let flushes_before = self.flushes().await?;
+        let before = self.totals().await?;
+        let instructions = Instructions::start(&self.servers());
         let agent = self.agent.clone();
         let one_loop = move |client| work(agent.starting_at(client), source, STEPS.len());
         let mut phase = Phase::measure(&self.servers(), pace, duration, one_loop).await?;
-        phase.flushes = self.flushes().await? - flushes_before;
+        let instructions = instructions.map(Instructions::stop).transpose()?.flatten();
+        let added = self.totals().await?.into_iter().zip(before).map(|((name, now), (_, then))| (name, now - then));
+        let added = added.chain(instructions.map(|count| ("instructions", count)));
+        phase.work = added.map(|(name, count)| (name, count / phase.loops)).collect();
         self.ended_runs += phase.counts.ended_runs;
         Ok(phase)
     }
 
-    async fn flushes(&self) -> Result<f64, Error> {
-        let mut total = 0.0;
+    async fn totals(&self) -> Result<Row, Error> {
+        let mut metrics = String::new();
         for node in &self.cluster.nodes {
-            let metrics = self.http.get(format!("{}/metrics", node.admin_url)).send().await?.text().await?;
-            let count = metrics.lines().find_map(|line| line.strip_prefix("quorate_store_flushes_total "));
-            total += count.ok_or("the metrics lack the number of flushes")?.parse::<f64>()?;
+            metrics += &self.http.get(format!("{}/metrics", node.admin_url)).send().await?.text().await?;
         }
-        Ok(total)
+        Ok(totals(&metrics))
     }
 
     /// With SIGTERM, since an instrumented program writes its counts when it exits.

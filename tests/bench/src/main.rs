@@ -3,6 +3,7 @@
 mod access;
 mod agent_loop;
 mod cluster;
+mod counters;
 mod crowd;
 mod disk;
 mod fleet;

@@ -16,7 +16,7 @@ use super::agent_loop::Source;
 use super::loop_cluster::LoopCluster;
 use super::phase::{Pace, Phase};
 use super::restate::{Restate, RestateCluster};
-use super::series::{Series, meets};
+use super::series::{Row, Series, meets};
 use super::steady::{FixedRate, Measured};
 
 const TARGET_MET: &str = "peers_target_met";
@@ -28,16 +28,22 @@ const GOALS: [(Shape, &str, f64); 5] = [
     (Shape::Sharded, "limit_1_cpu_to_restate", 1.15),
     (Shape::Sharded, "limit_1_cpu_to_1_shard", 1.15),
     (Shape::Single, "take_cpu_to_restate", 0.9),
-    (Shape::Sharded, "take_cpu_to_restate", 0.7),
+    (Shape::Sharded, "take_cpu_to_restate", 0.65),
 ];
 /// The figures of three nodes at a fixed rate.
-const STEADY_GOALS: [(&str, f64); 2] = [("cpu_to_restate", 0.5), ("p99_to_restate", 1.0)];
+const STEADY_GOALS: [(&str, f64); 3] =
+    [("cpu_to_restate", 0.45), ("p99_to_restate", 1.0), ("limit_1_cpu_to_restate", 0.9)];
+/// The end of the name of each case at a fixed rate, and where its agents find their steps.
+const STEADY_CASES: [(&str, Source); 2] = [("steady", Source::Take), ("steady_limit_1", Source::GetWork { limit: 1 })];
 
 #[derive(clap::Args)]
 pub(super) struct Options {
     /// The folder that tests/bench/restate/setup prints; without it, Restate is skipped
     #[arg(long, value_name = "FOLDER")]
     restate: Option<PathBuf>,
+    /// Another quorate binary, such as the last release, to measure on three nodes in the same rounds
+    #[arg(long, value_name = "PATH")]
+    earlier: Option<PathBuf>,
     /// Only these servers, separated by commas
     #[arg(long, value_delimiter = ',')]
     shapes: Vec<Shape>,
@@ -60,8 +66,8 @@ pub(super) struct Options {
     steady: FixedRate,
 }
 
-/// Restate and one shard come before the shapes that are compared with them.
-#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+/// Restate, one shard and the earlier binary come before the shapes that are compared with them.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 enum Shape {
     /// Restate, one node
     RestateSingle,
@@ -71,6 +77,8 @@ enum Shape {
     RestateCluster,
     /// Quorate, three nodes with one shard
     OneShard,
+    /// The binary of --earlier, three nodes with the default number of shards
+    Earlier,
     /// Quorate, three nodes with the default number of shards
     Sharded,
 }
@@ -82,6 +90,7 @@ impl Shape {
             Self::Single => "1_node",
             Self::RestateCluster => "3_nodes_restate",
             Self::OneShard => "3_nodes_1_shard",
+            Self::Earlier => "3_nodes_earlier",
             Self::Sharded => "3_nodes_default",
         }
     }
@@ -91,45 +100,67 @@ impl Shape {
     }
 }
 
+/// The measurements of one round, with which its later ones are compared.
+#[derive(Default)]
+struct Round {
+    /// By the number of nodes.
+    restate: BTreeMap<usize, Phase>,
+    steady_restate: BTreeMap<usize, Phase>,
+    /// The CPU time of Quorate for a run, by shape and case.
+    cpu_ms: BTreeMap<(Shape, String), f64>,
+}
+
+impl Round {
+    /// Remembers a measurement of Quorate, and returns its ratios to the same case in other shapes.
+    fn compare(&mut self, shape: Shape, case: &str, phase: &Phase) -> Row {
+        self.cpu_ms.insert((shape, case.to_owned()), phase.cpu_ms);
+        let others = [(Shape::OneShard, "cpu_to_1_shard"), (Shape::Earlier, "cpu_to_earlier")];
+        let ratio = |(other, name)| Some((name, phase.cpu_ms / self.cpu_ms.get(&(other, case.to_owned()))?));
+        others.into_iter().filter(|_| shape == Shape::Sharded).filter_map(ratio).collect()
+    }
+}
+
 pub(super) async fn measure(binary: &Path, data: &Path, options: &Options, figures: &mut Figures) -> Result<(), Error> {
     let restate = options.restate.as_ref().map(|folder| Restate::start_service(folder, data)).transpose()?;
     let is_chosen = |shape: &Shape| options.shapes.is_empty() || options.shapes.contains(shape);
     let mut series = Series::default();
     for run in 1..=options.runs {
         println!("run {run} of {}", options.runs);
-        let mut restate_by_size = BTreeMap::new();
-        let mut steady_restate_by_size = BTreeMap::new();
-        let mut one_shard_cpu_ms = BTreeMap::new();
+        let mut round = Round::default();
         for shape in Shape::value_variants().iter().copied().filter(is_chosen) {
             let folder = data.join(shape.name());
-            let size = shape.nodes();
-            let steady_case = format!("{}_steady", shape.name());
             if matches!(shape, Shape::RestateSingle | Shape::RestateCluster) {
                 let Some(restate) = &restate else {
                     println!("{}: skipped without --restate", shape.name());
                     continue;
                 };
-                let mut cluster = restate.start_cluster(&folder, size, options.clients.into()).await?;
+                let mut cluster = restate.start_cluster(&folder, shape.nodes(), options.clients.into()).await?;
                 if !options.steady.only_steady {
-                    restate_by_size.insert(size, measure_restate(&mut cluster, shape, options, &mut series).await?);
+                    round
+                        .restate
+                        .insert(shape.nodes(), measure_restate(&mut cluster, shape, options, &mut series).await?);
                 }
                 let Measured { phase, row } = options.steady.measure_restate(&mut cluster).await?;
-                series.record(steady_case, row);
-                steady_restate_by_size.insert(size, phase);
+                series.record(format!("{}_steady", shape.name()), row);
+                round.steady_restate.insert(shape.nodes(), phase);
                 cluster.check().await?;
             } else {
-                let mut cluster =
-                    LoopCluster::start(binary, &folder, size, (shape == Shape::OneShard).then_some(1)).await?;
+                let binary = if shape == Shape::Earlier { options.earlier.as_deref() } else { Some(binary) };
+                let Some(binary) = binary else { continue };
+                let shards = (shape == Shape::OneShard).then_some(1);
+                let mut cluster = LoopCluster::start(binary, &folder, shape.nodes(), shards).await?;
                 if !options.steady.only_steady {
-                    let restate = restate_by_size.get(&size);
-                    measure_quorate(&mut cluster, shape, restate, &mut one_shard_cpu_ms, options, &mut series).await?;
+                    measure_quorate(&mut cluster, shape, &mut round, options, &mut series).await?;
                 }
-                let Measured { phase, mut row } = options.steady.measure_quorate(&mut cluster).await?;
-                if let Some(restate) = steady_restate_by_size.get(&size) {
-                    row.push(("cpu_to_restate", phase.cpu_ms / restate.cpu_ms));
-                    row.push(("p99_to_restate", phase.p99_ms / restate.p99_ms));
+                for (case, source) in STEADY_CASES {
+                    let Measured { phase, mut row } = options.steady.measure_quorate(&mut cluster, source).await?;
+                    if let Some(restate) = round.steady_restate.get(&shape.nodes()) {
+                        row.push(("cpu_to_restate", phase.cpu_ms / restate.cpu_ms));
+                        row.push(("p99_to_restate", phase.p99_ms / restate.p99_ms));
+                    }
+                    row.extend(round.compare(shape, case, &phase));
+                    series.record(format!("{}_{case}", shape.name()), row);
                 }
-                series.record(steady_case, row);
                 cluster.check().await?;
             }
             std::fs::remove_dir_all(folder)?;
@@ -168,8 +199,7 @@ async fn measure_restate(
 async fn measure_quorate(
     cluster: &mut LoopCluster,
     shape: Shape,
-    restate: Option<&Phase>,
-    one_shard_cpu_ms: &mut BTreeMap<String, f64>,
+    round: &mut Round,
     options: &Options,
     series: &mut Series,
 ) -> Result<(), Error> {
@@ -197,15 +227,13 @@ async fn measure_quorate(
         if !options.skip_alone {
             row.push(("alone_ms", cluster.run(source, Pace::Clients(1), ALONE_TIME).await?.p50_ms));
         }
-        if let Some(restate) = restate {
+        if let Some(restate) = round.restate.get(&shape.nodes()) {
             row.push(("cpu_to_restate", phase.cpu_ms / restate.cpu_ms));
             row.push(("cpu_to_restate_with_service", phase.cpu_ms / (restate.cpu_ms + restate.service_cpu_ms)));
         }
-        if shape == Shape::OneShard {
-            one_shard_cpu_ms.insert(name.clone(), phase.cpu_ms);
-        } else if let Some(one_shard) = one_shard_cpu_ms.get(&name) {
-            row.push(("cpu_to_1_shard", phase.cpu_ms / one_shard));
-        }
+        row.extend(round.compare(shape, &name, &phase));
+        row.push(("wake_ups", phase.wake_ups));
+        row.extend(&phase.work);
         series.record(format!("{}_{name}", shape.name()), row);
     }
     Ok(())

@@ -9,6 +9,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::agent_loop::Counts;
+use super::series::Row;
 
 const LOOP_TIMEOUT: Duration = Duration::from_mins(2);
 
@@ -36,8 +37,8 @@ pub(super) struct Phase {
     pub(super) wake_ups: f64,
     /// The CPU time of Restate's service for a loop.
     pub(super) service_cpu_ms: f64,
-    /// The flushes of all Quorate nodes.
-    pub(super) flushes: f64,
+    /// What all Quorate nodes have [counted](super::counters), for a loop.
+    pub(super) work: Row,
     pub(super) counts: Counts,
 }
 
@@ -106,7 +107,8 @@ impl Phase {
 
     /// Only successful writes count: a start for each loop, and a claim and a submit for each step.
     pub(super) fn flushes_per_write(&self) -> f64 {
-        self.flushes / (self.loops + f64::from(2 * self.counts.steps))
+        let flushes = self.work.iter().find(|(name, _)| *name == "flushes").map_or(f64::NAN, |(_, count)| *count);
+        flushes / (1.0 + f64::from(2 * self.counts.steps) / self.loops)
     }
 }
 

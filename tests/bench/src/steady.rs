@@ -44,12 +44,12 @@ pub(super) struct Measured {
 }
 
 impl FixedRate {
-    pub(super) async fn measure_quorate(&self, cluster: &mut LoopCluster) -> Result<Measured, Error> {
+    pub(super) async fn measure_quorate(&self, cluster: &mut LoopCluster, source: Source) -> Result<Measured, Error> {
         let pace = self.pace(cluster.servers().len())?;
-        cluster.run(Source::Take, pace, WARM_UP).await?;
-        let phase = cluster.run(Source::Take, pace, Duration::from_secs(self.steady_seconds)).await?;
+        cluster.run(source, pace, WARM_UP).await?;
+        let phase = cluster.run(source, pace, Duration::from_secs(self.steady_seconds)).await?;
         let mut row = describe(&phase, &cluster.servers()).await?;
-        row.push(("flushes", phase.flushes / phase.loops));
+        row.extend(&phase.work);
         Ok(Measured { phase, row })
     }
 
@@ -77,7 +77,7 @@ impl FixedRate {
             let mut by_size = BTreeMap::new();
             for &size in sizes {
                 let mut cluster = LoopCluster::start(binary, &folder, size, None).await?;
-                by_size.insert(size, self.measure_quorate(&mut cluster).await?);
+                by_size.insert(size, self.measure_quorate(&mut cluster, Source::Take).await?);
                 cluster.check().await?;
                 drop(cluster);
                 std::fs::remove_dir_all(&folder)?;

@@ -6,6 +6,7 @@
 
 use std::ops::Range;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, SendError, Sender, channel};
 use std::sync::{Arc, LazyLock, Mutex, PoisonError, RwLock};
 use std::time::{Duration, Instant};
@@ -143,6 +144,7 @@ fn get(database: &DB, options: &ReadOptions, table: Table, key: &[u8]) -> Result
 impl EngineRead for Rocks {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>> {
         static LATEST: LazyLock<ReadOptions> = LazyLock::new(ReadOptions::default);
+        self.condition.read_keys.fetch_add(1, Ordering::Relaxed);
         self.condition.record_damage(self.with(|database| get(database, &LATEST, table, key)))
     }
 
@@ -154,6 +156,7 @@ impl EngineRead for Rocks {
 impl Engine for Rocks {
     fn write(&self, batch: Batch) -> Result<()> {
         self.condition.check()?;
+        self.condition.written_keys.fetch_add(batch.0.len() as u64, Ordering::Relaxed);
         self.condition.record(self.with(|database| {
             let _writing = self.gaps.before_write(batch.0.iter().filter_map(|change| {
                 let Change::Put(table, key, _) = change else { return None };
@@ -273,10 +276,12 @@ struct RocksView {
 
 impl EngineRead for RocksView {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        self.condition.read_keys.fetch_add(1, Ordering::Relaxed);
         self.condition.record_damage(get(self.snapshot.borrow_owner(), &self.options, table, key))
     }
 
     fn scan(&self, table: Table, range: Range<Vec<u8>>, reverse: bool, limit: usize) -> Result<Vec<Row>> {
+        self.condition.scans.fetch_add(1, Ordering::Relaxed);
         self.snapshot.with_dependent(|database, snapshot| {
             let scanner = Scanner { database, gaps: &self.gaps, snapshot, sequence: self.sequence };
             self.condition.record_damage(scanner.scan(table, &range, reverse, limit))

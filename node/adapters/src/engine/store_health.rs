@@ -1,5 +1,6 @@
-//! Tracks whether a store has failed or is damaged, and how long its flushes take.
+//! Tracks whether a store has failed or is damaged, how long its flushes take, and how much it is used.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -15,6 +16,9 @@ pub(super) struct StoreHealthTracker {
     failed: OnceLock<String>,
     damage: OnceLock<String>,
     flushes: Mutex<Flushes>,
+    pub(super) written_keys: AtomicU64,
+    pub(super) read_keys: AtomicU64,
+    pub(super) scans: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -83,6 +87,9 @@ impl StoreHealthTracker {
             running_flush: running,
             flush_count: flushes.count,
             flush_total: flushes.total,
+            written_keys: self.written_keys.load(Ordering::Relaxed),
+            read_keys: self.read_keys.load(Ordering::Relaxed),
+            scans: self.scans.load(Ordering::Relaxed),
         }
     }
 }

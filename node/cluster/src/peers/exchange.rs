@@ -50,7 +50,7 @@ impl Exchange {
     /// Opens a stream to the peer of the link, and checks its hello.
     pub(super) async fn open(link: &Link, first_hop: Hop) -> Result<Self, String> {
         let (local, is_direct) = (&link.local, first_hop.node == link.peer);
-        let session = CloseOnDrop(Session::new(link.peer, Arc::clone(&link.sent_bytes)));
+        let session = CloseOnDrop(Session::new(link.peer, Arc::clone(&link.sent)));
         let relayed = if is_direct { Vec::new() } else { vec![local.hello(link.peer, &TlsSession::default())] };
         let requests = request_batches(link, Arc::clone(&session.0));
         let (first, responses) = open_stream(local, &first_hop, relayed, requests).await?;

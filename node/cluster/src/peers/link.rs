@@ -19,6 +19,7 @@ use tokio::time::{sleep, timeout};
 use super::client::first_success;
 use super::exchange::{Exchange, Hop, Route};
 use super::hello::{Build, LocalNode, build, release};
+use super::session::SentRequests;
 use super::skew::{Skew, SkewEstimator};
 use super::{AddressBook, BrokenLink, PeerStats, REMOVED, lock};
 
@@ -34,7 +35,7 @@ pub(super) struct Link {
     routes: Mutex<Routes>,
     direct_changed: Notify,
     pub(super) skew_estimator: Mutex<SkewEstimator>,
-    pub(super) sent_bytes: Arc<AtomicU64>,
+    pub(super) sent: Arc<SentRequests>,
     connects: AtomicU64,
 }
 
@@ -64,7 +65,7 @@ impl Link {
             routes: Mutex::new(Routes { direct: None, relayed: None, failure: "not connected yet".to_owned() }),
             direct_changed: Notify::new(),
             skew_estimator: Mutex::default(),
-            sent_bytes: Arc::default(),
+            sent: Arc::default(),
             connects: AtomicU64::new(0),
         }
     }
@@ -296,7 +297,8 @@ impl Link {
             connects: self.connects.load(Ordering::Relaxed),
             pending_requests,
             queued_bytes,
-            sent_bytes: self.sent_bytes.load(Ordering::Relaxed),
+            sent_bytes: self.sent.bytes.load(Ordering::Relaxed),
+            sent_messages: self.sent.messages.load(Ordering::Relaxed),
         }
     }
 }

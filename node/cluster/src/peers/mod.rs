@@ -81,6 +81,8 @@ pub struct PeerStats {
     pub queued_bytes: usize,
     /// Size of the requests that were sent.
     pub sent_bytes: u64,
+    /// Number of batches in which they were sent.
+    pub sent_messages: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -23,8 +23,14 @@ pub(super) struct Session {
     queue: SendQueue<Request>,
     pending: Mutex<PendingRequests>,
     wants_padding: AtomicBool,
-    /// Of all sessions with the peer.
-    sent_bytes: Arc<AtomicU64>,
+    sent: Arc<SentRequests>,
+}
+
+/// The totals of all sessions with one peer.
+#[derive(Default)]
+pub(super) struct SentRequests {
+    pub(super) bytes: AtomicU64,
+    pub(super) messages: AtomicU64,
 }
 
 #[derive(Default)]
@@ -84,13 +90,13 @@ impl PendingRequests {
 }
 
 impl Session {
-    pub(super) fn new(peer: u64, sent_bytes: Arc<AtomicU64>) -> Arc<Self> {
+    pub(super) fn new(peer: u64, sent: Arc<SentRequests>) -> Arc<Self> {
         Arc::new(Self {
             peer,
             queue: SendQueue::new(),
             pending: Mutex::default(),
             wants_padding: AtomicBool::new(false),
-            sent_bytes,
+            sent,
         })
     }
 
@@ -144,7 +150,8 @@ impl Session {
         };
         let requests = self.queue.next_batch(is_wanted).await?;
         let bytes: usize = requests.iter().map(|request| request.body.len()).sum();
-        self.sent_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+        self.sent.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+        self.sent.messages.fetch_add(1, Ordering::Relaxed);
         Some(requests)
     }
 

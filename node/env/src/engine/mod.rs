@@ -43,6 +43,12 @@ pub struct StoreHealth {
     pub flush_count: u64,
     /// Total duration of these flushes.
     pub flush_total: Duration,
+    /// Number of changes in all batches since the start.
+    pub written_keys: u64,
+    /// Number of single keys that were looked up since the start.
+    pub read_keys: u64,
+    /// Number of ranges that were read since the start.
+    pub scans: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -53,6 +53,13 @@ const PEER_GAUGES: [MetricOf<PeerStats>; 6] = [
     ("peer_sent_bytes", "Deprecated: use quorate_peer_sent_bytes_total", |stats| stats.sent_bytes),
 ];
 
+const PEER_COUNTERS: [MetricOf<PeerStats>; 2] = [
+    ("peer_connections", "How often this node has connected to the peer", |stats| stats.connects),
+    ("peer_sent_messages", "Messages that were sent to the peer, each with all waiting requests", |stats| {
+        stats.sent_messages
+    }),
+];
+
 /// The group's name in metrics and in the administration API.
 pub(super) fn group_name(group: GroupId) -> String {
     match group {
@@ -132,13 +139,14 @@ impl Collector for NodeMetrics {
         let help = "Replicas that the shard lacks to reach the replication factor, by shard that this node leads";
         encode_gauges(encoder, "group_replicas_missing", help, "group", self.missing_replicas(&groups))?;
         let (store, seconds) = (self.groups.store_health(), Some(&Unit::Seconds));
-        encode_metric(
-            encoder,
-            "store_flushes",
-            "Flushes of the store to disk",
-            None,
-            &ConstCounter::new(store.flush_count),
-        )?;
+        for (name, help, count) in [
+            ("store_flushes", "Flushes of the store to disk", store.flush_count),
+            ("store_written_keys", "Keys that were written to the store or deleted from it", store.written_keys),
+            ("store_read_keys", "Single keys that were looked up in the store", store.read_keys),
+            ("store_scans", "Ranges of keys that were read from the store", store.scans),
+        ] {
+            encode_metric(encoder, name, help, None, &ConstCounter::new(count))?;
+        }
         let help = "Total duration of all flushes of the store";
         encode_metric(encoder, "store_flushing", help, seconds, &ConstCounter::new(store.flush_total.as_secs_f64()))?;
         let help = "Average duration of recent flushes of the store";
@@ -169,10 +177,11 @@ fn encode_peers(encoder: &mut DescriptorEncoder, peers: &Peers, groups: &[Replic
         let values = all.iter().map(|stats| (stats.peer.to_string(), saturate(value(stats))));
         encode_gauges(encoder, name, help, "peer", values)?;
     }
-    let help = "How often this node has connected to the peer";
-    let mut family = encoder.encode_descriptor("peer_connections", help, None, MetricType::Counter)?;
-    for stats in &all {
-        ConstCounter::new(stats.connects).encode(family.encode_family(&[("peer", stats.peer)])?)?;
+    for (name, help, value) in PEER_COUNTERS {
+        let mut family = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
+        for stats in &all {
+            ConstCounter::new(value(stats)).encode(family.encode_family(&[("peer", stats.peer)])?)?;
+        }
     }
     // A counter without its type: OpenMetrics forbids a counter `x_total` beside a gauge `x`, and both names are released.
     let help = "Size of the requests that were sent to the peer";
