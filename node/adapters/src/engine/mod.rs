@@ -4,6 +4,7 @@ mod blob_files;
 #[cfg(test)]
 mod blob_tests;
 mod column_families;
+mod fronts;
 mod gaps;
 pub mod leftovers;
 pub mod rocks;

@@ -16,9 +16,8 @@ use self_cell::self_cell;
 
 use super::blob_files::CopyLimit;
 use super::column_families::{ColumnFamily, move_queues};
-use super::gaps::Gaps;
 use super::rocks_options::{NEW_LOG_BYTES, set_flush_trigger};
-use super::scan::Scanner;
+use super::scan::{EmptyRanges, Scanner};
 use super::scrub::Scrub;
 use super::store_health::StoreHealthTracker;
 use super::wal_recovery::{self, FlushCounter, failed};
@@ -49,7 +48,7 @@ pub struct Rocks {
     flush_requests: Sender<FlushCallback>,
     condition: Arc<StoreHealthTracker>,
     counter: Arc<FlushCounter>,
-    gaps: Arc<Gaps>,
+    empty: Arc<EmptyRanges>,
     /// A scrub holds this lock, because it sets the limit itself.
     copy_limit: Arc<Mutex<CopyLimit>>,
 }
@@ -75,7 +74,7 @@ impl Rocks {
         let copy_limit = Arc::<Mutex<CopyLimit>>::default();
         let (limited, limit) = (Arc::clone(&database), Arc::clone(&copy_limit));
         spawn("copy-limit", move || limit_copies(&limited, &limit))?;
-        Ok(Self { database, flush_requests, condition, counter, gaps: Arc::default(), copy_limit })
+        Ok(Self { database, flush_requests, condition, counter, empty: Arc::default(), copy_limit })
     }
 
     fn with<T>(&self, work: impl FnOnce(&Arc<DB>) -> Result<T>) -> Result<T> {
@@ -141,6 +140,13 @@ fn get(database: &DB, options: &ReadOptions, table: Table, key: &[u8]) -> Result
     database.get_cf_opt(ColumnFamily::of(table, key).handle(database)?, key, options).map_err(failed)
 }
 
+fn new_keys(batch: &Batch, family: ColumnFamily) -> impl Iterator<Item = &[u8]> {
+    batch.0.iter().filter_map(move |change| {
+        let Change::Put(table, key, _) = change else { return None };
+        (ColumnFamily::of(*table, key) == family).then_some(key.as_slice())
+    })
+}
+
 impl EngineRead for Rocks {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>> {
         static LATEST: LazyLock<ReadOptions> = LazyLock::new(ReadOptions::default);
@@ -158,10 +164,8 @@ impl Engine for Rocks {
         self.condition.check()?;
         self.condition.written_keys.fetch_add(batch.0.len() as u64, Ordering::Relaxed);
         self.condition.record(self.with(|database| {
-            let _writing = self.gaps.before_write(batch.0.iter().filter_map(|change| {
-                let Change::Put(table, key, _) = change else { return None };
-                (ColumnFamily::of(*table, key) == ColumnFamily::State).then_some(key.as_slice())
-            }));
+            let _writing_state = self.empty.gaps.before_write(new_keys(&batch, ColumnFamily::State));
+            let _writing_queues = self.empty.fronts.before_write(new_keys(&batch, ColumnFamily::Queues));
             let bytes = usize::try_from(batch.bytes()).unwrap_or(0) + (batch.0.len() + 1) * CHANGE_OVERHEAD_BYTES;
             let mut writes = WriteBatch::with_capacity_bytes(bytes);
             for change in batch.0 {
@@ -215,10 +219,10 @@ impl Engine for Rocks {
         self.with(|database| {
             let sequence = database.latest_sequence_number();
             let snapshot = OwnedSnapshot::new(Arc::clone(database), |database| database.snapshot());
-            let (gaps, condition) = (Arc::clone(&self.gaps), Arc::clone(&self.condition));
+            let (empty, condition) = (Arc::clone(&self.empty), Arc::clone(&self.condition));
             let mut options = ReadOptions::default();
             snapshot.with_dependent(|_, snapshot| options.set_snapshot(snapshot));
-            Ok(Arc::new(RocksView { options, snapshot, sequence, gaps, condition }) as _)
+            Ok(Arc::new(RocksView { options, snapshot, sequence, empty, condition }) as _)
         })
     }
 
@@ -270,7 +274,7 @@ struct RocksView {
     snapshot: OwnedSnapshot,
     /// The last sequence number before the snapshot was taken.
     sequence: u64,
-    gaps: Arc<Gaps>,
+    empty: Arc<EmptyRanges>,
     condition: Arc<StoreHealthTracker>,
 }
 
@@ -283,7 +287,7 @@ impl EngineRead for RocksView {
     fn scan(&self, table: Table, range: Range<Vec<u8>>, reverse: bool, limit: usize) -> Result<Vec<Row>> {
         self.condition.scans.fetch_add(1, Ordering::Relaxed);
         self.snapshot.with_dependent(|database, snapshot| {
-            let scanner = Scanner { database, gaps: &self.gaps, snapshot, sequence: self.sequence };
+            let scanner = Scanner { database, empty: &self.empty, snapshot, sequence: self.sequence };
             self.condition.record_damage(scanner.scan(table, &range, reverse, limit))
         })
     }

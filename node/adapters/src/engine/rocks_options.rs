@@ -79,8 +79,8 @@ pub(super) fn family_options(family: ColumnFamily) -> Options {
     let mut options = uncompressed().get_options_from_string(hint).expect("options of the linked version of RocksDB");
     let mut blocks = BlockBasedOptions::default();
     blocks.set_block_cache(&BLOCK_CACHE);
-    if family == ColumnFamily::State {
-        // Many reads are for missing keys, mostly request ids.
+    if matches!(family, ColumnFamily::State | ColumnFamily::Queues) {
+        // Many reads are for missing keys: request ids, and the counts of stuck steps.
         blocks.set_bloom_filter(10.0, false);
         options.set_memtable_whole_key_filtering(true);
         options.set_memtable_prefix_bloom_ratio(MEMORY_FILTER_RATIO);

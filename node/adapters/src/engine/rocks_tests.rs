@@ -20,20 +20,20 @@ fn key(row: u32) -> Vec<u8> {
     [keys::state_prefix(GroupId::Shard(0), 0).as_slice(), &[0x30], &row.to_be_bytes()].concat()
 }
 
-/// The number of tombstones that a read of the first row skips. It reads through a new view, like the node does:
+/// The number of tombstones that a read of the first two rows skips. It reads through a new view, like the node does:
 /// `RocksDB` cannot remove tombstones that an old view needs.
 fn skipped_tombstones(engine: &Rocks) -> u64 {
     set_perf_stats(PerfStatsLevel::EnableCount);
     let mut context = PerfContext::default();
     context.reset();
-    let first = engine.view().unwrap().scan(Table::State, key(0)..key(u32::MAX), false, 1).unwrap();
+    let first = engine.view().unwrap().scan(Table::State, key(0)..key(u32::MAX), false, 2).unwrap();
     let skipped = context.metric(PerfMetric::InternalDeleteSkippedCount);
     set_perf_stats(PerfStatsLevel::Disable);
-    assert_eq!(first.len(), 1);
+    assert_eq!(first.len(), 2);
     skipped
 }
 
-/// Work lists are queues: rows deleted at the front must not slow down later reads.
+/// Work lists are queues: rows deleted behind one that stays must not slow down later reads.
 #[test]
 fn reading_the_front_of_a_queue_stays_cheap() {
     let folder = Folder::new();
@@ -43,12 +43,12 @@ fn reading_the_front_of_a_queue_stays_cheap() {
         batch.put(Table::State, key(row), vec![7; 20]);
         engine.write(batch).unwrap();
     }
-    for row in 0..ROWS {
+    for row in 1..ROWS {
         let mut batch = Batch::default();
         batch.delete(Table::State, key(row));
         engine.write(batch).unwrap();
     }
-    assert!(skipped_tombstones(&engine) >= u64::from(ROWS), "no tombstones to clean up");
+    assert!(skipped_tombstones(&engine) >= u64::from(ROWS - 1), "no tombstones to clean up");
     let start = Instant::now();
     loop {
         // The read above requested a flush of the memory. The next write starts it.
@@ -61,6 +61,20 @@ fn reading_the_front_of_a_queue_stays_cheap() {
         }
         assert!(start.elapsed() < Duration::from_secs(30), "a read still skips {skipped} tombstones");
         std::thread::sleep(Duration::from_millis(50));
+    }
+}
+
+#[test]
+fn a_scan_of_a_queue_starts_behind_the_rows_that_earlier_scans_have_missed() {
+    let folder = Folder::new();
+    let engine = Rocks::open(folder.path()).unwrap();
+    for row in 0..500 {
+        let mut batch = Batch::default();
+        batch.delete(Table::State, key(row));
+        batch.put(Table::State, key(row + 1), Vec::new());
+        batch.put(Table::State, key(row + 2), Vec::new());
+        engine.write(batch).unwrap();
+        assert!(skipped_tombstones(&engine) <= 2, "row {row}");
     }
 }
 

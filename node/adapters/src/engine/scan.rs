@@ -1,12 +1,13 @@
 //! Reads ranges of `RocksDB`, at a cost that does not grow with the number of deleted rows.
 //!
-//! An iterator steps over each tombstone until a compaction removes it. Queues are compacted soon ([`super::column_families`]), but
-//! the rest of the state is too large for that. There, a scan that meets many tombstones looks for the next row between the known
+//! An iterator steps over each tombstone until a compaction removes it. Queues are compacted soon ([`super::column_families`]), and
+//! their scans start at a known [front](Fronts). The rest of the state is too large for that. There, a scan that meets many tombstones looks for the next row between the known
 //! [`Gaps`]. If that is costly too, it remembers a new gap.
 
 use rocksdb::{DB, ErrorKind, ReadOptions, Snapshot};
 
 use super::column_families::ColumnFamily;
+use super::fronts::Fronts;
 use super::gaps::{Gaps, Keys, Survey, after};
 use super::wal_recovery::failed;
 use super::{Result, Row, Table};
@@ -20,10 +21,17 @@ const JUMPS_MAX: usize = 8;
 /// A range that has got this many rows since a scan found it empty is no gap.
 const NEW_ROWS_MAX: usize = 256;
 
+/// The ranges of keys that are known to have only tombstones.
+#[derive(Default)]
+pub(super) struct EmptyRanges {
+    pub(super) gaps: Gaps,
+    pub(super) fronts: Fronts,
+}
+
 /// Scans one snapshot.
 pub(super) struct Scanner<'a> {
     pub(super) database: &'a DB,
-    pub(super) gaps: &'a Gaps,
+    pub(super) empty: &'a EmptyRanges,
     pub(super) snapshot: &'a Snapshot<'a>,
     /// Not higher than the snapshot's sequence number.
     pub(super) sequence: u64,
@@ -35,6 +43,8 @@ impl Scanner<'_> {
         for family in families {
             rows.extend(if *family == ColumnFamily::State {
                 self.scan_state(range.clone(), reverse, limit)?
+            } else if families == [ColumnFamily::Queues] && !reverse {
+                self.scan_queue(range, limit)?
             } else {
                 self.iterate(*family, range, reverse, limit, ANY_SKIPS)?.0
             });
@@ -46,6 +56,17 @@ impl Scanner<'_> {
                 rows.reverse();
             }
             rows.truncate(limit);
+        }
+        Ok(rows)
+    }
+
+    fn scan_queue(&self, range: &Keys, limit: usize) -> Result<Vec<Row>> {
+        let fronts = &self.empty.fronts;
+        let rest = fronts.first(&range.start, self.sequence)..range.end.clone();
+        let (rows, _) = self.iterate(ColumnFamily::Queues, &rest, false, limit, ANY_SKIPS)?;
+        if limit > 0 {
+            let first = rows.first().map_or(&range.end, |(key, _)| key);
+            fronts.advance(&range.start, first, self.sequence, || self.database.latest_sequence_number());
         }
         Ok(rows)
     }
@@ -65,7 +86,7 @@ impl Scanner<'_> {
             let (next, is_costly) = self.next_row(rest.clone(), reverse)?;
             let (empty, behind) = around(rest, next.as_ref().map(only), reverse);
             if is_costly && !empty.is_empty() {
-                self.gaps.learn(empty.clone(), || self.survey(empty))?;
+                self.empty.gaps.learn(empty.clone(), || self.survey(empty))?;
             }
             rows.extend(next);
             rest = behind;
@@ -76,7 +97,7 @@ impl Scanner<'_> {
     fn next_row(&self, mut rest: Keys, reverse: bool) -> Result<(Option<Row>, bool)> {
         let (mut row, mut jumps, mut is_costly) = (None, 0, false);
         while row.is_none() && !rest.is_empty() {
-            let gap = self.gaps.first(&rest, reverse, self.sequence);
+            let gap = self.empty.gaps.first(&rest, reverse, self.sequence);
             let (part, behind) = around(rest, gap, reverse);
             let first = |skips_max| self.iterate(ColumnFamily::State, &part, reverse, 1, skips_max);
             let (mut found, is_complete) = first(SKIPS_MAX)?;
@@ -90,7 +111,7 @@ impl Scanner<'_> {
     /// Reads a range again in a new snapshot, since this one lacks the latest rows. `None` if a new gap would not help.
     fn survey(&self, mut rest: Keys) -> Result<Option<Survey>> {
         let (sequence, snapshot) = (self.database.latest_sequence_number(), self.database.snapshot());
-        let current = Scanner { database: self.database, gaps: self.gaps, snapshot: &snapshot, sequence };
+        let current = Scanner { database: self.database, empty: self.empty, snapshot: &snapshot, sequence };
         let mut survey = Survey { keys: Vec::new(), sequence: self.database.latest_sequence_number() };
         let mut helps = false;
         while survey.keys.len() < NEW_ROWS_MAX {

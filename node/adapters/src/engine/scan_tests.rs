@@ -20,13 +20,15 @@ fn in_shard(key: &[u8]) -> Vec<u8> {
     [&keys::state_prefix(GroupId::Shard(0), 0), key].concat()
 }
 
-/// A key of a run list.
-fn key(row: u32) -> Vec<u8> {
-    [in_shard(&[0x40]).as_slice(), &row.to_be_bytes()].concat()
+const RUN_LIST: u8 = 0x40;
+const READY_STEPS: u8 = 0x30;
+
+fn key(tag: u8, row: u32) -> Vec<u8> {
+    [in_shard(&[tag]).as_slice(), &row.to_be_bytes()].concat()
 }
 
-fn delete(engine: &dyn Engine, rows: Range<u32>) {
-    engine.write(Batch(rows.map(|row| Change::Delete(Table::State, key(row))).collect())).unwrap();
+fn delete(engine: &dyn Engine, tag: u8, rows: Range<u32>) {
+    engine.write(Batch(rows.map(|row| Change::Delete(Table::State, key(tag, row))).collect())).unwrap();
 }
 
 /// Checks that the last of 5,000 rounds skip no more tombstones, and seek no more often, than early ones.
@@ -87,11 +89,12 @@ fn deleted_rows_do_not_make_a_list_slower() {
     ] {
         let folder = Folder::new();
         let engine = Rocks::open(folder.path()).unwrap();
+        let key = |row| key(RUN_LIST, row);
         let row = |n: u32| (n + 2).wrapping_mul(step);
         put(&engine, Table::State, &key(0), b"stays");
         assert_cost_stays(what, |n| {
             put(&engine, Table::State, &key(row(n + 1)), b"");
-            delete(&engine, row(n)..row(n) + 1);
+            delete(&engine, RUN_LIST, row(n)..row(n) + 1);
             assert_eq!(engine.view().unwrap().scan(Table::State, key(0)..key(u32::MAX), reverse, 9).unwrap().len(), 2);
         });
     }
@@ -100,9 +103,15 @@ fn deleted_rows_do_not_make_a_list_slower() {
 /// One row moves through deleted rows, while other threads scan them.
 #[test]
 fn scans_miss_no_row_that_is_written_meanwhile() {
+    move_a_row_during_scans(RUN_LIST);
+    move_a_row_during_scans(READY_STEPS);
+}
+
+fn move_a_row_during_scans(tag: u8) {
+    let key = |row| key(tag, row);
     let folder = Folder::new();
     let engine = Rocks::open(folder.path()).unwrap();
-    delete(&engine, 0..499);
+    delete(&engine, tag, 0..499);
     put(&engine, Table::State, &key(0), b"");
     let scan = |reverse| assert_eq!(engine.scan(Table::State, key(0)..key(499), reverse, 9).unwrap().len(), 1);
     std::thread::scope(|scope| {
@@ -121,8 +130,10 @@ proptest! {
 
     #[test]
     fn old_and_new_views_have_the_rows_of_the_memory_engine(
-        steps in prop::collection::vec((0..10_u8, 0..300_u32, 0..300_u32, any::<bool>(), 0..9_usize), 400)
+        steps in prop::collection::vec((0..10_u8, 0..300_u32, 0..300_u32, any::<bool>(), 0..9_usize), 400),
+        tag in prop::sample::select(vec![RUN_LIST, READY_STEPS]),
     ) {
+        let key = |row| key(tag, row);
         let folder = Folder::new();
         let engines: [&dyn Engine; 2] = [&Rocks::open(folder.path()).unwrap(), &Memory::new()];
         let views = || engines.map(|engine| engine.view().unwrap());
@@ -131,7 +142,7 @@ proptest! {
             let (start, end) = (a.min(b), a.max(b));
             for engine in engines {
                 match action {
-                    0 | 1 => delete(engine, start..end),
+                    0 | 1 => delete(engine, tag, start..end),
                     2..6 => put(engine, Table::State, &key(a), &b.to_be_bytes()),
                     _ => {}
                 }
@@ -139,6 +150,8 @@ proptest! {
             if action == 9 {
                 old = views();
             }
+            // Scans of a queue begin at few keys.
+            let start = if tag == READY_STEPS { start - start % 100 } else { start };
             for pair in [views(), old.clone()] {
                 let [rocks, memory] = pair.map(|view| view.scan(Table::State, key(start)..key(end), reverse, limit));
                 prop_assert_eq!(rocks, memory);
