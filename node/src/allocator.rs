@@ -5,13 +5,16 @@ use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
 use std::sync::atomic::Ordering;
 
-use libmimalloc_sys::{mi_option_set_default, mi_option_t};
+use libmimalloc_sys::{mi_malloc, mi_option_set_default, mi_option_t};
 use mimalloc::MiMalloc;
 use quorate::server::ALLOCATIONS;
 
 /// A write allocates many small blocks, which other threads free. mimalloc is fast at this.
 #[global_allocator]
 static ALLOCATOR: CountingMiMalloc = CountingMiMalloc;
+
+/// Each block of mimalloc has this alignment. Its functions with an explicit one are slower.
+const ALIGNMENT_MIN: usize = 8;
 
 /// A thread reports its allocations in steps of this size, so that threads rarely write to shared memory.
 const REPORTED_AT_ONCE: u64 = 1024;
@@ -29,7 +32,11 @@ struct CountingMiMalloc;
 unsafe impl GlobalAlloc for CountingMiMalloc {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count();
-        unsafe { MiMalloc.alloc(layout) }
+        if layout.align() <= ALIGNMENT_MIN {
+            unsafe { mi_malloc(layout.size()).cast() }
+        } else {
+            unsafe { MiMalloc.alloc(layout) }
+        }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {

@@ -34,13 +34,8 @@ pub struct ShardCache {
     pub no_timer_before: Option<Timestamp>,
     /// The shard's feature level.
     pub feature_level: Option<u32>,
-    /// One bit for each key tag that is known to have no rows. An [`Overlay`] does not look for such keys.
-    pub empty_tags: Option<u64>,
-}
-
-/// The bit of a key in [`ShardCache::empty_tags`]. Only tags below 64 have one.
-fn tag_bit(key: &[u8]) -> u64 {
-    key.first().and_then(|tag| 1u64.checked_shl(u32::from(*tag))).unwrap_or(0)
+    /// For each key tag, whether it is known to have no rows. An [`Overlay`] does not look for such keys.
+    pub empty_tags: Option<[bool; 256]>,
 }
 
 /// Sets [`ShardCache::empty_tags`] to those of these tags that have no rows, unless it is known.
@@ -48,11 +43,9 @@ pub(crate) fn find_empty_tags(store: &mut dyn Store, tags: impl Iterator<Item = 
     if store.cache().is_none_or(|cache| cache.empty_tags.is_some()) {
         return Ok(());
     }
-    let mut empty = 0;
+    let mut empty = [false; 256];
     for tag in tags {
-        if store.scan(vec![tag]..vec![tag + 1], false, 1)?.is_empty() {
-            empty |= tag_bit(&[tag]);
-        }
+        empty[usize::from(tag)] = store.scan(vec![tag]..vec![tag + 1], false, 1)?.is_empty();
     }
     if let Some(cache) = store.cache() {
         cache.empty_tags = Some(empty);
@@ -140,7 +133,7 @@ impl<'a> Overlay<'a> {
 
 impl Read for Overlay<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fatal> {
-        if self.cache.empty_tags.is_some_and(|empty| empty & tag_bit(key) != 0) {
+        if self.cache.empty_tags.as_ref().zip(key.first()).is_some_and(|(empty, tag)| empty[usize::from(*tag)]) {
             return Ok(None);
         }
         match self.writes.get(key) {
@@ -170,7 +163,9 @@ impl Read for Overlay<'_> {
 
 impl Store for Overlay<'_> {
     fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
-        self.cache.empty_tags = self.cache.empty_tags.map(|empty| empty & !tag_bit(&key));
+        if let Some((empty, tag)) = self.cache.empty_tags.as_mut().zip(key.first()) {
+            empty[usize::from(*tag)] = false;
+        }
         self.writes.insert(key, Some(value));
     }
 
