@@ -5,8 +5,11 @@
 //!
 //! For example, node 3 confirms a read at 0.0 s, and then loses its connection to node 1. At 0.4 s, node 1 retires a process. Node 3 does not
 //! answer, so the operator waits until 1.5 s. Since 1.0 s, node 3 has needed a new confirmation, which includes the change.
+//!
+//! Across regions, a confirmation takes as long as the write itself. So a node that has had to wait for one renews its lease ahead of time, for
+//! as long as runs start there.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use agentprocess::time::Timestamp;
@@ -15,7 +18,8 @@ use quorate_env::clock::Clock;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::{FeatureLevels, GroupId};
 use quorate_statemachine::catalog::read::feature_level;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::group::Group;
 use super::groups::RaftGroups;
@@ -28,8 +32,23 @@ pub(super) const LEASE: Duration = Duration::from_secs(1);
 /// How long a change waits for a silent node. That node's clock may run almost a tenth slower.
 pub(super) const LEASE_WAIT: Duration = Duration::from_millis(1_100);
 
+/// A faster confirmation is not worth the messages of renewals.
+const SLOW_CONFIRMATION: Duration = Duration::from_millis(10);
+/// Renewals end this long after the last start.
+pub(super) const RENEWED_FOR: Duration = Duration::from_mins(5);
+
 #[derive(Default)]
-pub(super) struct CatalogLease(Mutex<Option<LeaseStart>>);
+pub(super) struct CatalogLease {
+    state: Mutex<LeaseState>,
+    confirmed_slowly: Notify,
+}
+
+#[derive(Default)]
+struct LeaseState {
+    start: Option<LeaseStart>,
+    used_at: Option<Instant>,
+    is_confirmation_slow: bool,
+}
 
 /// When the confirmed read began. The steady clock can stand still while a machine is suspended, and the system clock can be set. So
 /// either of them ends the lease.
@@ -40,14 +59,31 @@ struct LeaseStart {
 }
 
 impl CatalogLease {
-    fn is_valid(&self, clock: &Clock) -> bool {
-        let Some(start) = *self.0.lock().unwrap_or_else(PoisonError::into_inner) else { return false };
+    fn lock(&self) -> MutexGuard<'_, LeaseState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Notes a start, and returns whether the lease is valid.
+    fn try_use(&self, clock: &Clock) -> bool {
+        let mut state = self.lock();
+        state.used_at = Some(Instant::now());
+        let Some(start) = state.start else { return false };
         let system_age = Duration::from_millis(clock.system_now().0.abs_diff(start.system.0));
         start.steady.elapsed().max(system_age) < LEASE
     }
 
     fn renew(&self, start: LeaseStart) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(start);
+        let mut state = self.lock();
+        state.start = Some(start);
+        state.is_confirmation_slow = start.steady.elapsed() >= SLOW_CONFIRMATION;
+        if state.is_confirmation_slow {
+            self.confirmed_slowly.notify_one();
+        }
+    }
+
+    fn needs_renewals(&self) -> bool {
+        let state = self.lock();
+        state.is_confirmation_slow && state.used_at.is_some_and(|at| at.elapsed() < RENEWED_FOR)
     }
 }
 
@@ -74,9 +110,22 @@ impl RaftGroups {
         if self.feature_level() < FeatureLevels::CATALOG_LEASES {
             return self.state(GroupId::Catalog).await;
         }
-        if self.catalog_lease.is_valid(&self.clock) {
+        if self.catalog_lease.try_use(&self.clock) {
             return self.local_state(GroupId::Catalog);
         }
+        self.renew_catalog_lease().await
+    }
+
+    /// Waits until the lease should be renewed ahead of time. Only one task may call this.
+    pub async fn catalog_lease_is_due(&self) {
+        while !self.catalog_lease.needs_renewals() {
+            self.catalog_lease.confirmed_slowly.notified().await;
+        }
+        sleep(LEASE / 3).await;
+    }
+
+    /// Returns the confirmed state of the catalog.
+    pub async fn renew_catalog_lease(&self) -> Result<GroupState, Unavailable> {
         let start = LeaseStart { steady: Instant::now(), system: self.clock.system_now() };
         let state = self.state(GroupId::Catalog).await?;
         self.catalog_lease.renew(start);

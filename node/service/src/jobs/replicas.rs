@@ -70,6 +70,31 @@ impl Job for SendDigests<'_> {
     }
 }
 
+/// Spares the starts of runs a round trip to the leader of the catalog, if that is far away.
+pub struct RenewCatalogLease<'a> {
+    pub groups: &'a RaftGroups,
+    pub is_due: bool,
+}
+
+impl Job for RenewCatalogLease<'_> {
+    const NAME: &'static str = "lease";
+    const SCOPE: Scope = Scope::Node;
+    const INTERVAL: Duration = Duration::from_secs(1);
+
+    async fn round(&mut self) -> Result<Next, String> {
+        if std::mem::take(&mut self.is_due) {
+            // Without a lease, a start asks the leader itself, and reports the error.
+            drop(self.groups.renew_catalog_lease().await);
+        }
+        Ok(Next::Later)
+    }
+
+    async fn wait(&mut self, _: Option<Duration>) {
+        self.groups.catalog_lease_is_due().await;
+        self.is_due = true;
+    }
+}
+
 pub struct Scrub<'a> {
     pub groups: &'a RaftGroups,
     pub interval: Duration,

@@ -57,6 +57,7 @@ pub(super) fn start(shared: Shared, runner: &Runner, stop: &CancellationToken) -
         |_| ControlLoop::new(node.control.clone()),
         |_| replicas::CheckConsistency::new(groups, Duration::from_secs(node.control.health_limits.digest_every_s)),
         |_| replicas::SendDigests(groups),
+        |_| replicas::RenewCatalogLease { groups, is_due: false },
         |_| replicas::Scrub { groups, interval: Duration::from_secs(node.control.health_limits.scrub_every_s) },
         |_| homes::FollowHomes(api),
         |_| homes::MoveHomes { groups, has_announced: false },

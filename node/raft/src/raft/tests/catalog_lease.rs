@@ -7,7 +7,7 @@ use quorate_proto::FeatureLevels;
 use quorate_testing::drafts::import_draft;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::super::catalog_lease::{LEASE, LEASE_WAIT};
+use super::super::catalog_lease::{LEASE, LEASE_WAIT, RENEWED_FOR};
 use super::test_network::{TestNetwork, start_with, wait_for_leader};
 use super::*;
 
@@ -51,6 +51,26 @@ async fn a_start_needs_no_message_until_the_lease_ends() {
     assert_eq!(can_start(&nodes[2]).await, Ok(true));
     sleep(LEASE).await;
     assert!(can_start(&nodes[2]).await.is_err());
+    shut_down(&nodes).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_distant_node_renews_its_lease_while_runs_start() {
+    let (_network, nodes) = cluster(FeatureLevels::CATALOG_LEASES).await;
+    let renewals = async {
+        while timeout(LEASE, nodes[2].catalog_lease_is_due()).await.is_ok() {
+            nodes[2].renew_catalog_lease().await.unwrap();
+        }
+    };
+    let starts = async {
+        for _ in 0..5 {
+            sleep(LEASE * 2).await;
+            let began = Instant::now();
+            assert_eq!(can_start(&nodes[2]).await, Ok(true));
+            assert_eq!(began.elapsed(), Duration::ZERO);
+        }
+    };
+    timeout(RENEWED_FOR * 2, async { tokio::join!(renewals, starts) }).await.expect("the renewals end");
     shut_down(&nodes).await;
 }
 
