@@ -85,7 +85,7 @@ async fn a_drill_passes_while_a_leader_is_killed_and_cleans_up_after_ctrl_c() {
     let drill = Drill::start(&cluster, &["--watch", "--seconds", "600", "--html", page.to_str().unwrap()]);
     drill.wait_for("Writes acknowledged", 1).await;
     cluster.kill(victim);
-    drill.wait_for(&format!("Node {leader} is unreachable."), 1).await;
+    drill.wait_for(&format!("Node {leader} is unreachable from node "), 1).await;
     drill.wait_for("Writes acknowledged", 2).await;
     let report = drill.interrupt();
     assert_eq!(
@@ -94,7 +94,7 @@ async fn a_drill_passes_while_a_leader_is_killed_and_cleans_up_after_ctrl_c() {
     );
     let urls = report["urls"].as_array().unwrap();
     assert!(urls.iter().all(|url| url["acknowledged"] != 0) && urls[victim]["errors"] != 0, "{report}");
-    assert!(std::fs::read_to_string(page).unwrap().contains(&format!("Node {leader} is unreachable.")));
+    assert!(std::fs::read_to_string(page).unwrap().contains(&format!("Node {leader} is unreachable from node ")));
     assert_nothing_is_left(&cluster).await;
     cluster.assert_has_run(0, &own_run).await;
 

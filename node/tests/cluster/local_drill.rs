@@ -127,11 +127,11 @@ async fn the_page_survives_typed_faults_and_ctrl_c_reports_while_two_nodes_are_d
         drill.enter(wrong, "That is not a command.").await;
     }
     assert_eq!(drill.page().header("host", "other.example").send().await.unwrap().status(), 403);
-    drill.enter("freeze 1", "Node 1 is unreachable.").await;
+    drill.enter("freeze 1", "Node 1 is unreachable from node ").await;
     drill.wait_for_page("All 3 shards are available. If another node fails").await;
     drill.enter("restart 1", "Node 1 is ready.").await;
     drill.wait_for_page("Any one node can fail").await;
-    drill.enter("kill 2", "Node 2 is unreachable.").await;
+    drill.enter("kill 2", "Node 2 is unreachable from node ").await;
     drill.wait_for_page("All 3 shards are available. If another node fails").await;
     drill.enter("thaw 2", "type: restart 2").await;
     drill.enter("freeze 3", "Two of three nodes are down.").await;

@@ -106,10 +106,13 @@ fn state_text(node: &NodeStatus) -> String {
     if node.removed { "being removed".to_owned() } else { line(&node.state).replace('_', " ") }
 }
 
-fn state_event(node: &NodeStatus) -> (EventKind, String) {
+fn state_event(node: &NodeStatus, answered_by: u64) -> (EventKind, String) {
     let reason = node.reason.as_deref().filter(|_| node.state == "not_ready");
     let reason = reason.map_or_else(String::new, |reason| format!(": {}", line(reason).trim_end_matches('.')));
-    (EventKind::Node, format!("Node {} is {}{reason}.", node.node, state_text(node)))
+    // Only the link between these two may be broken.
+    let is_unreachable = node.state == "unreachable" && !node.removed;
+    let seen_from = if is_unreachable { format!(" from node {answered_by}") } else { String::new() };
+    (EventKind::Node, format!("Node {} is {}{seen_from}{reason}.", node.node, state_text(node)))
 }
 
 fn changes(before: &ClusterStatus, after: &ClusterStatus) -> Vec<(EventKind, String)> {
@@ -118,7 +121,7 @@ fn changes(before: &ClusterStatus, after: &ClusterStatus) -> Vec<(EventKind, Str
     };
     let (old, new) = (states(before), states(after));
     let changed = after.nodes.iter().filter(|node| old.get(&node.node) != new.get(&node.node));
-    let mut events: Vec<_> = changed.map(state_event).collect();
+    let mut events: Vec<_> = changed.map(|node| state_event(node, after.answered_by)).collect();
     let gone = old.keys().filter(|node| !new.contains_key(node));
     events.extend(gone.map(|node| (EventKind::Node, format!("Node {node} has left the cluster."))));
 
