@@ -122,6 +122,7 @@ async fn time_writes(cluster: &QuorateCluster) -> Result<Value, Error> {
             let to_majority =
                 (0..DELAYS_MS.len()).filter(|other| *other != leader).map(|other| round_trip(leader, other)).min();
             let at_leader = time.saturating_sub(round_trip(node, leader));
+            println!("{kind} at node {node}, led by node {leader}: {} ms at the leader", at_leader.as_millis());
             samples
                 .entry(kind)
                 .or_default()
