@@ -12,6 +12,11 @@ pub trait View: Sized {
 
     fn from_json(json: &Value) -> Result<Self, Mismatch>;
 
+    /// Leaves out the items of a list or a map that do not fit, and reads a [`Lenient`] view as such.
+    fn from_json_lenient(json: &Value) -> Result<Self, Mismatch> {
+        Self::from_json(json)
+    }
+
     /// Reads JSON text.
     fn from_json_text(text: &[u8]) -> Result<Self, Mismatch> {
         Self::from_json(&json::parse(text, DEPTH_MAX).map_err(|_| Mismatch::expected("valid JSON"))?)
@@ -31,6 +36,11 @@ pub trait Fields: Sized {
         self.write_fields(&mut object);
         object
     }
+}
+
+/// A view that any object fits, since a missing or mistyped field gets its default. Derive it with `#[view(lenient)]`.
+pub trait Lenient {
+    fn read_lenient(object: &Object) -> Self;
 }
 
 /// A type whose default value `#[view(optional)]` leaves out.
@@ -66,11 +76,12 @@ impl Mismatch {
 
 impl fmt::Display for Mismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let path = self.path.iter().rev().copied().collect::<Vec<_>>().join(".");
-        match self.expected {
-            None => write!(f, "missing field `{path}`"),
-            Some(what) if path.is_empty() => write!(f, "expected {what}"),
-            Some(what) => write!(f, "field `{path}` is not {what}"),
+        let join = |path: &[&str]| path.iter().rev().copied().collect::<Vec<_>>().join(".");
+        match (self.expected, &self.path[..]) {
+            (None, [field, outer @ ..]) if !outer.is_empty() => write!(f, "{}: missing field `{field}`", join(outer)),
+            (None, path) => write!(f, "missing field `{}`", join(path)),
+            (Some(what), []) => write!(f, "expected {what}"),
+            (Some(what), path) => write!(f, "field `{}` is not {what}", join(path)),
         }
     }
 }
@@ -141,6 +152,10 @@ impl<T: View> View for Option<T> {
     fn from_json(json: &Value) -> Result<Self, Mismatch> {
         if json.is_null() { Ok(None) } else { T::from_json(json).map(Some) }
     }
+
+    fn from_json_lenient(json: &Value) -> Result<Self, Mismatch> {
+        T::from_json_lenient(json).map(Some)
+    }
 }
 
 impl<T: View> View for Box<T> {
@@ -151,6 +166,10 @@ impl<T: View> View for Box<T> {
     fn from_json(json: &Value) -> Result<Self, Mismatch> {
         T::from_json(json).map(Box::new)
     }
+
+    fn from_json_lenient(json: &Value) -> Result<Self, Mismatch> {
+        T::from_json_lenient(json).map(Box::new)
+    }
 }
 
 impl<T: View> View for Vec<T> {
@@ -160,6 +179,11 @@ impl<T: View> View for Vec<T> {
 
     fn from_json(json: &Value) -> Result<Self, Mismatch> {
         json.as_array().ok_or_else(|| Mismatch::expected("a list"))?.iter().map(T::from_json).collect()
+    }
+
+    fn from_json_lenient(json: &Value) -> Result<Self, Mismatch> {
+        let items = json.as_array().ok_or_else(|| Mismatch::expected("a list"))?;
+        Ok(items.iter().filter_map(|item| T::from_json_lenient(item).ok()).collect())
     }
 }
 
@@ -174,6 +198,11 @@ impl<T: View> View for OrderedMap<T> {
 
     fn from_json(json: &Value) -> Result<Self, Mismatch> {
         derived::object(json)?.iter().map(|(key, value)| Ok((key.to_owned(), T::from_json(value)?))).collect()
+    }
+
+    fn from_json_lenient(json: &Value) -> Result<Self, Mismatch> {
+        let entries = derived::object(json)?.iter();
+        Ok(entries.filter_map(|(key, value)| Some((key.to_owned(), T::from_json_lenient(value).ok()?))).collect())
     }
 }
 
@@ -200,6 +229,32 @@ impl Fields for Object {
 
     fn has_field(_: &str) -> bool {
         false
+    }
+}
+
+impl Lenient for Object {
+    fn read_lenient(object: &Object) -> Self {
+        object.clone()
+    }
+}
+
+impl<T: Fields> Fields for Box<T> {
+    fn write_fields(self, object: &mut Object) {
+        (*self).write_fields(object);
+    }
+
+    fn read_fields(object: &Object) -> Result<Self, Mismatch> {
+        T::read_fields(object).map(Box::new)
+    }
+
+    fn has_field(name: &str) -> bool {
+        T::has_field(name)
+    }
+}
+
+impl<T: Lenient> Lenient for Box<T> {
+    fn read_lenient(object: &Object) -> Self {
+        Box::new(T::read_lenient(object))
     }
 }
 
@@ -258,6 +313,10 @@ pub mod derived {
     /// `null` counts as missing.
     pub fn or_default<T: View + Default>(object: &Object, name: &'static str) -> Result<T, Mismatch> {
         if object.get(name).is_none_or(Value::is_null) { Ok(T::default()) } else { required(object, name) }
+    }
+
+    pub fn lenient<T: View + Default>(object: &Object, name: &str) -> T {
+        object.get(name).and_then(|json| T::from_json_lenient(json).ok()).unwrap_or_default()
     }
 
     pub fn write_optional<T: View + IsUnset>(object: &mut Object, name: &'static str, value: T) {

@@ -28,14 +28,30 @@
 //! | `#[view(rest)]` | As its own fields: an `Object` with those that the reader does not know | |
 //! | `#[view(skip)]` | Never | The default |
 //!
+//! On a struct or a variant, `default` and `optional` apply to all its fields, except those with `#[view(required)]`. Since a field that
+//! an object has already keeps its place, a writer can get another order by writing several partial values of such a struct.
+//!
+//! | On a struct | Effect |
+//! |---|---|
+//! | `#[view(lenient)]` | Implements [`Lenient`], for a reader that must judge any JSON. An enum with a tag can have it, too. |
+//! | `#[view(keys)]` | Declares a constant with the key of each field, such as `Step::STEP_ID`, for code that edits JSON in place. |
+//! | `#[view(snake_case)]` | Keeps the names of the fields as they are. |
+//!
 //! An enum is a string: the name of its variant in snake case. With `#[view(tag = "kind")]`, it is an object whose field `kind` has
-//! that name. A variant with `#[view(other)]` takes all unknown names. It holds the `String`, or the whole `Object` if there is a
+//! that name. A variant with `#[view(other)]` takes all unknown names. It can hold the `String`, or the whole `Object` if there is a
 //! tag. `#[view(rename = "name")]` names a field or a variant.
 
 // The derive macro names this crate.
 extern crate self as quorate_views;
 
 mod codec;
+pub mod held_call;
+pub mod input_file;
+mod raw;
+pub mod record;
+pub mod report;
+pub mod tool_rule;
 
-pub use codec::{Fields, IsUnset, Mismatch, OrderedMap, View, derived};
+pub use codec::{Fields, IsUnset, Lenient, Mismatch, OrderedMap, View, derived};
 pub use quorate_views_derive::View;
+pub use raw::Raw;

@@ -1,7 +1,7 @@
 //! The bytes that derived views write, and what they read.
 
 use agentprocess::json::Object;
-use quorate_views::{OrderedMap, View};
+use quorate_views::{Fields, Lenient, OrderedMap, Raw, View};
 
 #[derive(Debug, PartialEq, View)]
 struct Entry {
@@ -72,5 +72,39 @@ fn a_mismatch_names_the_field_and_quotes_no_value() {
         ("[]", "expected an object"),
     ] {
         assert_eq!(Entry::from_json_text(text.as_bytes()).unwrap_err().to_string(), expected);
+    }
+}
+
+#[derive(Debug, Default, View)]
+#[view(optional, lenient, keys, snake_case)]
+struct Rule {
+    #[view(required)]
+    step_id: String,
+    calls: Option<u64>,
+    free: Vec<String>,
+    approval: Raw<String>,
+    inner: Option<Box<Rule>>,
+}
+
+fn lenient_rule(text: &str) -> Rule {
+    Rule::read_lenient(&Object::from_json_text(text.as_bytes()).unwrap())
+}
+
+#[test]
+fn a_lenient_reader_replaces_only_the_parts_that_do_not_fit() {
+    let rule = lenient_rule(r#"{"step_id":7,"calls":"1","free":["a",2,"b"],"inner":{"calls":3}}"#);
+    assert_eq!(rule.into_json().to_string(), r#"{"step_id":"","free":["a","b"],"inner":{"step_id":"","calls":3}}"#);
+    let error = Rule::from_json_text(br#"{"step_id":"a","inner":{}}"#).unwrap_err();
+    assert_eq!(error.to_string(), "inner: missing field `step_id`");
+}
+
+#[test]
+fn a_raw_field_tells_a_missing_value_from_a_mistyped_one() {
+    assert!(!lenient_rule("{}").approval.is_present());
+    for (json, texts) in [("null", &[][..]), (r#"["a",1,"b"]"#, &["a", "b"])] {
+        let rule = lenient_rule(&format!(r#"{{"approval":{json}}}"#));
+        assert!(rule.approval.is_present() && rule.approval.get().is_none());
+        assert_eq!(rule.approval.texts().collect::<Vec<_>>(), texts);
+        assert_eq!(rule.into_object().get(Rule::APPROVAL).unwrap().to_string(), json);
     }
 }

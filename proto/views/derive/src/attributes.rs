@@ -3,9 +3,8 @@
 use syn::{Attribute, LitStr, Result};
 
 /// How a field appears in its object.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 pub enum Mode {
-    #[default]
     Required,
     Default,
     Optional,
@@ -15,11 +14,15 @@ pub enum Mode {
 }
 
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct Attributes {
-    pub mode: Mode,
+    pub mode: Option<Mode>,
     pub rename: Option<String>,
     pub tag: Option<String>,
     pub is_other: bool,
+    pub is_lenient: bool,
+    pub is_snake_case: bool,
+    pub has_keys: bool,
 }
 
 impl Attributes {
@@ -28,12 +31,16 @@ impl Attributes {
         for attribute in all.iter().filter(|attribute| attribute.path().is_ident("view")) {
             attribute.parse_nested_meta(|meta| {
                 match meta.path.require_ident()?.to_string().as_str() {
-                    "default" => found.mode = Mode::Default,
-                    "optional" => found.mode = Mode::Optional,
-                    "flatten" => found.mode = Mode::Flatten,
-                    "rest" => found.mode = Mode::Rest,
-                    "skip" => found.mode = Mode::Skip,
+                    "required" => found.mode = Some(Mode::Required),
+                    "default" => found.mode = Some(Mode::Default),
+                    "optional" => found.mode = Some(Mode::Optional),
+                    "flatten" => found.mode = Some(Mode::Flatten),
+                    "rest" => found.mode = Some(Mode::Rest),
+                    "skip" => found.mode = Some(Mode::Skip),
                     "other" => found.is_other = true,
+                    "lenient" => found.is_lenient = true,
+                    "snake_case" => found.is_snake_case = true,
+                    "keys" => found.has_keys = true,
                     "rename" => found.rename = Some(meta.value()?.parse::<LitStr>()?.value()),
                     "tag" => found.tag = Some(meta.value()?.parse::<LitStr>()?.value()),
                     _ => return Err(meta.error("views have no such attribute")),

@@ -2,7 +2,7 @@
 
 mod attributes;
 
-use heck::{ToLowerCamelCase, ToSnakeCase};
+use heck::{ToLowerCamelCase, ToShoutySnakeCase, ToSnakeCase};
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
 use syn::ext::IdentExt;
@@ -24,30 +24,46 @@ struct Shape {
     write: TokenStream,
     /// Builds the value from `object`.
     read: TokenStream,
+    /// Does the same, and never fails.
+    read_lenient: TokenStream,
     /// Whether `name` is one of the fields.
     has_field: TokenStream,
+    /// Declares a constant with the key of each field.
+    keys: TokenStream,
 }
 
 fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let attributes = Attributes::parse(&input.attrs)?;
-    match (&input.data, attributes.tag) {
+    let ident = &input.ident;
+    match (&input.data, &attributes.tag) {
         (Data::Struct(data), _) => {
-            let Shape { pattern, write, read, has_field } = shape(&quote!(Self), &data.fields)?;
-            Ok(object_view(input, &quote!(let #pattern = self; #write), &quote!(Ok(#read)), &has_field))
+            let Shape { pattern, write, read, read_lenient, has_field, keys } =
+                shape(&quote!(Self), &data.fields, &attributes)?;
+            let read_lenient = attributes.is_lenient.then_some(&read_lenient);
+            let view =
+                object_view(input, &quote!(let #pattern = self; #write), &quote!(Ok(#read)), read_lenient, &has_field);
+            let keys = attributes.has_keys.then(|| quote!(impl #ident { #keys }));
+            Ok(quote!(#view #keys))
         }
-        (Data::Enum(data), Some(tag)) => tagged_enum(input, data, &tag),
-        (Data::Enum(data), None) => string_enum(&input.ident, data),
-        (Data::Union(_), _) => Err(Error::new_spanned(&input.ident, "a view is a struct or an enum")),
+        (Data::Enum(data), Some(tag)) => tagged_enum(input, data, tag, attributes.is_lenient),
+        (Data::Enum(data), None) => string_enum(ident, data),
+        (Data::Union(_), _) => Err(Error::new_spanned(ident, "a view is a struct or an enum")),
     }
 }
 
-fn shape(path: &TokenStream, fields: &Fields) -> Result<Shape> {
+/// `outer` has the attributes of the struct or variant.
+fn shape(path: &TokenStream, fields: &Fields, outer: &Attributes) -> Result<Shape> {
     let (mut bindings, mut writes, mut reads, mut known) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let (mut lenient_reads, mut keys) = (Vec::new(), Vec::new());
     for (index, (field, member)) in fields.iter().zip(fields.members()).enumerate() {
         let attributes = Attributes::parse(&field.attrs)?;
-        let own_name = field.ident.as_ref().map(|ident| ident.unraw().to_string().to_lower_camel_case());
-        let mode = if own_name.is_some() { attributes.mode } else { Mode::Flatten };
-        let name = attributes.rename.or(own_name);
+        let own_name = field.ident.as_ref().map(|ident| ident.unraw().to_string());
+        let mode = if own_name.is_some() { attributes.mode.or(outer.mode) } else { Some(Mode::Flatten) };
+        let mode = mode.unwrap_or(Mode::Required);
+        let own_name = own_name.unwrap_or_default();
+        let constant = own_name.to_shouty_snake_case();
+        let name =
+            attributes.rename.unwrap_or(if outer.is_snake_case { own_name } else { own_name.to_lower_camel_case() });
         let variable = format_ident!("field_{index}");
         let of_type: &Type = &field.ty;
         bindings.push(quote!(#member: #variable));
@@ -57,31 +73,64 @@ fn shape(path: &TokenStream, fields: &Fields) -> Result<Shape> {
             Mode::Flatten | Mode::Rest => quote!(::quorate_views::Fields::write_fields(#variable, object);),
             Mode::Skip => quote!(let _ = #variable;),
         });
-        reads.push(match mode {
+        let read = match mode {
             Mode::Required => quote!(#member: ::quorate_views::derived::required(object, #name)?),
             Mode::Default | Mode::Optional => quote!(#member: ::quorate_views::derived::or_default(object, #name)?),
             Mode::Flatten => quote!(#member: ::quorate_views::Fields::read_fields(object)?),
             Mode::Rest => quote!(#member: ::quorate_views::derived::unknown_fields::<Self>(object)),
             Mode::Skip => quote!(#member: Default::default()),
-        });
-        known.push(match mode {
-            Mode::Required | Mode::Default | Mode::Optional => quote!(name == #name),
-            Mode::Flatten => quote!(<#of_type as ::quorate_views::Fields>::has_field(name)),
-            Mode::Rest | Mode::Skip => quote!(false),
-        });
+        };
+        match mode {
+            Mode::Required | Mode::Default | Mode::Optional => {
+                let constant = format_ident!("{constant}");
+                keys.push(quote!(pub const #constant: &'static str = #name;));
+                known.push(quote!(name == #name));
+                lenient_reads.push(quote!(#member: ::quorate_views::derived::lenient(object, #name)));
+            }
+            Mode::Flatten => {
+                known.push(quote!(<#of_type as ::quorate_views::Fields>::has_field(name)));
+                lenient_reads.push(quote!(#member: ::quorate_views::Lenient::read_lenient(object)));
+            }
+            Mode::Rest | Mode::Skip => lenient_reads.push(read.clone()),
+        }
+        reads.push(read);
     }
     Ok(Shape {
         pattern: quote!(#path { #(#bindings),* }),
         write: quote!(#(#writes)*),
         read: quote!(#path { #(#reads),* }),
+        read_lenient: quote!(#path { #(#lenient_reads),* }),
         has_field: quote!(false #(|| #known)*),
+        keys: quote!(#(#keys)*),
     })
 }
 
-fn object_view(input: &DeriveInput, write: &TokenStream, read: &TokenStream, has_field: &TokenStream) -> TokenStream {
+fn object_view(
+    input: &DeriveInput,
+    write: &TokenStream,
+    read: &TokenStream,
+    read_lenient: Option<&TokenStream>,
+    has_field: &TokenStream,
+) -> TokenStream {
     let ident = &input.ident;
     let (impl_generics, type_generics, where_clause) = input.generics.split_for_impl();
+    let lenient = read_lenient.map(|read| {
+        quote! {
+            #[automatically_derived]
+            impl #impl_generics ::quorate_views::Lenient for #ident #type_generics #where_clause {
+                fn read_lenient(object: &::quorate_views::derived::Object) -> Self { #read }
+            }
+        }
+    });
+    let from_json_lenient = read_lenient.map(|_| {
+        quote! {
+            fn from_json_lenient(json: &::quorate_views::derived::Value) -> Result<Self, ::quorate_views::Mismatch> {
+                ::quorate_views::derived::object(json).map(::quorate_views::Lenient::read_lenient)
+            }
+        }
+    });
     quote! {
+        #lenient
         #[automatically_derived]
         impl #impl_generics ::quorate_views::Fields for #ident #type_generics #where_clause {
             fn write_fields(self, object: &mut ::quorate_views::derived::Object) { #write }
@@ -94,58 +143,86 @@ fn object_view(input: &DeriveInput, write: &TokenStream, read: &TokenStream, has
             fn from_json(json: &::quorate_views::derived::Value) -> Result<Self, ::quorate_views::Mismatch> {
                 ::quorate_views::Fields::read_fields(::quorate_views::derived::object(json)?)
             }
+            #from_json_lenient
         }
     }
 }
 
-fn tagged_enum(input: &DeriveInput, data: &DataEnum, tag: &str) -> Result<TokenStream> {
-    let (mut writes, mut reads, mut known) = (Vec::new(), Vec::new(), Vec::new());
+fn tagged_enum(input: &DeriveInput, data: &DataEnum, tag: &str, is_lenient: bool) -> Result<TokenStream> {
+    let (mut writes, mut reads, mut lenient_reads, mut known) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let (mut names, mut variants) = (Vec::new(), Vec::new());
     let mut unknown = quote!(Err(::quorate_views::Mismatch::expected("a known name").within(#tag)));
+    let mut unknown_lenient = quote!(compile_error!("a lenient enum needs a variant for other names"));
     for variant in &data.variants {
         let (ident, attributes) = (&variant.ident, Attributes::parse(&variant.attrs)?);
+        let Shape { pattern, write, read, read_lenient, has_field, .. } =
+            shape(&quote!(Self::#ident), &variant.fields, &attributes)?;
         let name = attributes.rename.unwrap_or_else(|| ident.to_string().to_snake_case());
-        let Shape { pattern, write, read, has_field } = shape(&quote!(Self::#ident), &variant.fields)?;
         known.push(has_field);
         if attributes.is_other {
             writes.push(quote!(#pattern => { #write }));
             unknown = quote!(Ok(#read));
+            unknown_lenient = read_lenient;
         } else {
             writes.push(quote!(#pattern => { object.set(#tag, #name); #write }));
             reads.push(quote!(#name => Ok(#read),));
+            lenient_reads.push(quote!(#name => #read_lenient,));
+            names.push(name);
+            variants.push(ident);
         }
     }
     let write = quote!(match self { #(#writes)* });
     let read = quote!(match &*::quorate_views::derived::required::<String>(object, #tag)? { #(#reads)* _ => #unknown });
-    Ok(object_view(input, &write, &read, &quote!(name == #tag #(|| #known)*)))
+    let name = quote!(&*::quorate_views::derived::lenient::<String>(object, #tag));
+    let read_lenient = quote!(match #name { #(#lenient_reads)* _ => #unknown_lenient });
+    let view =
+        object_view(input, &write, &read, is_lenient.then_some(&read_lenient), &quote!(name == #tag #(|| #known)*));
+    let ident = &input.ident;
+    let (impl_generics, type_generics, where_clause) = input.generics.split_for_impl();
+    Ok(quote! {
+        #view
+        #[allow(dead_code, unreachable_patterns)]
+        impl #impl_generics #ident #type_generics #where_clause {
+            /// The tags of all known variants.
+            pub const TAGS: &'static [&'static str] = &[#(#names),*];
+            /// Its tag in JSON, or an empty text for an unknown one.
+            pub fn tag(&self) -> &'static str { match self { #(Self::#variants { .. } => #names,)* _ => "" } }
+        }
+    })
 }
 
 fn string_enum(enum_ident: &Ident, data: &DataEnum) -> Result<TokenStream> {
     let (mut writes, mut reads) = (Vec::new(), Vec::new());
-    let mut unknown = quote!(Err(::quorate_views::Mismatch::expected("a known name")));
+    let mut unknown = quote!(None);
     let mut lifetime = quote!('static);
     for variant in &data.variants {
         let (ident, attributes) = (&variant.ident, Attributes::parse(&variant.attrs)?);
         let name = attributes.rename.unwrap_or_else(|| ident.to_string().to_snake_case());
-        if attributes.is_other {
-            writes.push(quote!(Self::#ident(name) => name,));
-            unknown = quote!(Ok(Self::#ident(name.to_owned())));
-            lifetime = quote!();
-        } else {
+        if variant.fields.is_empty() {
             writes.push(quote!(Self::#ident => #name,));
-            reads.push(quote!(#name => Ok(Self::#ident),));
+            reads.push(quote!(#name => Some(Self::#ident),));
+            if attributes.is_other {
+                unknown = quote!(Some(Self::#ident));
+            }
+        } else {
+            writes.push(quote!(Self::#ident(name) => name,));
+            unknown = quote!(Some(Self::#ident(name.to_owned())));
+            lifetime = quote!();
         }
     }
     Ok(quote! {
         impl #enum_ident {
             /// Its name in JSON.
             pub fn as_str(&self) -> &#lifetime str { match self { #(#writes)* } }
+            /// The variant with this name in JSON.
+            pub fn parse(name: &str) -> Option<Self> { match name { #(#reads)* _ => #unknown } }
         }
         #[automatically_derived]
         impl ::quorate_views::View for #enum_ident {
             fn into_json(self) -> ::quorate_views::derived::Value { self.as_str().into() }
             fn from_json(json: &::quorate_views::derived::Value) -> Result<Self, ::quorate_views::Mismatch> {
                 let name = json.as_str().ok_or_else(|| ::quorate_views::Mismatch::expected("a string"))?;
-                match name { #(#reads)* _ => #unknown }
+                Self::parse(name).ok_or_else(|| ::quorate_views::Mismatch::expected("a known name"))
             }
         }
     })
