@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Span;
+use quorate_views::Raw;
+use quorate_views::tool_rule::ToolRuleView;
 use serde::{Deserialize, Serialize};
 
 use crate::checks::{Check, Checks};
@@ -120,92 +122,58 @@ impl ActionRule {
 
     /// Reads what judges a single run from the rule in a record: tiers, `require`, amounts and case. `None` if it has a part that this release
     /// does not know.
-    pub fn from_record(fields: &Object) -> Option<Self> {
-        let entries = |name| fields.get(name).and_then(Value::as_object).into_iter().flat_map(Object::iter);
-        let checks = |name| fields.get(name).map_or(Some(Checks::default()), |it| Checks::from_json(it.as_object()?));
-        let amount = match fields.get("amount") {
-            Some(amount) => Some(AmountRule::from_json(amount.as_object()?)?),
-            None => None,
+    pub fn from_record(rule: &ToolRuleView) -> Option<Self> {
+        let checks = |checks: &Raw<Object>| {
+            checks.json().map_or(Some(Checks::default()), |it| Checks::from_json(it.as_object()?))
         };
-        let tiers = entries("approvals").map(|(id, tier)| Tier::from_json(id, tier.as_object()?, amount.as_ref()));
+        let amount = if rule.amount.is_present() { Some(AmountRule::from_json(&rule.amount.get()?)?) } else { None };
+        let approvals = rule.approvals.get().unwrap_or_default();
+        let tiers = approvals.iter().map(|(id, tier)| Tier::from_json(id, tier.as_object()?, amount.as_ref()));
         let mut tiers = tiers.collect::<Option<Vec<_>>>()?;
         if tiers.is_empty() {
-            let approval = fields.get("approval").and_then(Value::as_str).unwrap_or_default().to_owned();
-            tiers.push(Tier { approval, needed_if: checks("approval_if")? });
+            let approval = rule.approval.as_str().unwrap_or_default().to_owned();
+            tiers.push(Tier { approval, needed_if: checks(&rule.approval_if)? });
         }
-        let show =
-            entries("show").map(|(pointer, show)| Some((pointer.to_owned(), Show::from_json(show.as_object()?))));
-        let pointers = |name| {
-            let items = fields.get(name).and_then(Value::as_array).unwrap_or_default();
-            items.iter().filter_map(Value::as_str).map(str::to_owned).collect()
-        };
+        let show = rule.show.get().unwrap_or_default();
+        let show = show.iter().map(|(pointer, show)| Some((pointer.to_owned(), Show::from_json(show.as_object()?))));
         Some(Self {
             first_tier: tiers.remove(0),
             further_tiers: tiers,
-            require: checks("require")?,
+            require: checks(&rule.require)?,
             show: show.collect::<Option<_>>()?,
             amount,
-            same_approver: fields.get("same_approver") == Some(&Value::Bool(true)),
-            ignore_case: pointers("ignore_case"),
-            correctable: pointers("correctable"),
+            same_approver: rule.same_approver,
+            ignore_case: rule.ignore_case.iter().cloned().collect(),
+            correctable: rule.correctable.iter().cloned().collect(),
             ..Self::default()
         })
     }
 
-    /// Adds the fields as the bindings have them, without `made_in`.
-    pub fn add_to(&self, fields: &mut Object) {
-        match self.proposed_in.first() {
-            Some(only) if self.proposed_in.len() == 1 => fields.set("proposed_in", only.as_str()),
-            Some(_) | None => {
-                fields.set("proposed_in", self.proposed_in.iter().cloned().map(Value::from).collect::<Vec<_>>())
-            }
+    /// The fields as the bindings have them, without `made_in`.
+    pub fn view(&self) -> ToolRuleView {
+        let mut view = ToolRuleView {
+            proposed_in: Raw::new(one_or_many(&self.proposed_in)),
+            amount: self.amount.as_ref().map(AmountRule::to_json).into(),
+            require: filled(self.require.to_json()),
+            reads_if: filled(self.reads_if.to_json()),
+            show: filled(self.show_json()),
+            limits: filled(object_of(self.limits.iter().map(|(name, limit)| (name, limit.to_json())))),
+            same_approver: self.same_approver,
+            ignore_case: self.ignore_case.iter().cloned().collect(),
+            correctable: self.correctable.iter().cloned().collect(),
+            headline: self.headline.clone(),
+            final_errors: self.final_errors,
+            receipt: self.receipt.then_some(true).into(),
+            valid_for: self.valid_for.map(period_text),
+            ..ToolRuleView::default()
         };
-        let mut approvals = Object::new();
-        let mut approval_if = Object::new();
         if self.is_tiered() {
-            for tier in self.tiers() {
-                approvals.set(tier.approval.as_str(), tier.to_json());
-            }
+            view.approvals = Raw::new(object_of(self.tiers().map(|tier| (&tier.approval, tier.to_json()))));
         } else {
-            fields.set("approval", self.first_tier.approval.as_str());
-            approval_if = self.first_tier.needed_if.to_json();
+            view.approval = Raw::new(self.first_tier.approval.as_str().into());
+            view.approval_if = filled(self.first_tier.needed_if.to_json());
         }
-        let mut limits = Object::new();
-        for (name, limit) in &self.limits {
-            limits.set(name.as_str(), limit.to_json());
-        }
-        let sections = [
-            ("amount", self.amount.as_ref().map(AmountRule::to_json).unwrap_or_default()),
-            ("approvals", approvals),
-            ("approval_if", approval_if),
-            ("require", self.require.to_json()),
-            ("reads_if", self.reads_if.to_json()),
-            ("show", self.show_json()),
-            ("limits", limits),
-        ];
-        for (name, section) in sections.into_iter().filter(|(_, section)| !section.is_empty()) {
-            fields.set(name, section);
-        }
-        if self.same_approver {
-            fields.set("same_approver", true);
-        }
-        for (name, pointers) in [("ignore_case", &self.ignore_case), ("correctable", &self.correctable)] {
-            if !pointers.is_empty() {
-                fields.set(name, pointers.iter().cloned().map(Value::from).collect::<Vec<_>>());
-            }
-        }
-        if let Some(headline) = &self.headline {
-            fields.set("headline", headline.as_str());
-        }
-        if self.final_errors {
-            fields.set("final_errors", true);
-        }
-        if self.receipt {
-            fields.set("receipt", true);
-        }
-        if let Some(valid_for) = self.valid_for {
-            fields.set("valid_for", period_text(valid_for));
-        }
+        view
     }
 
     /// Whether a call with these arguments is no action, by `reads_if`. `value_at` finds a value of the run.
@@ -249,6 +217,26 @@ impl ActionRule {
     }
 }
 
+pub(crate) fn one_or_many(texts: &BTreeSet<String>) -> Value {
+    match texts.first() {
+        Some(only) if texts.len() == 1 => only.as_str().into(),
+        Some(_) | None => texts.iter().cloned().map(Value::from).collect::<Vec<_>>().into(),
+    }
+}
+
+/// A rule leaves out its empty sections.
+pub(crate) fn filled(section: Object) -> Raw<Object> {
+    Some(section).filter(|section| !section.is_empty()).into()
+}
+
+pub fn object_of<K: Into<String>, V: Into<Value>>(entries: impl IntoIterator<Item = (K, V)>) -> Object {
+    let mut object = Object::new();
+    for (name, value) in entries {
+        object.set(name, value);
+    }
+    object
+}
+
 /// How people see an argument.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Show {
@@ -276,7 +264,7 @@ impl Show {
         })
     }
 
-    fn from_json(fields: &Object) -> Self {
+    pub fn from_json(fields: &Object) -> Self {
         let text = |name| fields.get(name).and_then(Value::as_str).map(str::to_owned);
         let minor_units = fields.get("minor_units") == Some(&Value::Bool(true));
         let kind = text("kind").as_deref().and_then(ValueKind::parse);

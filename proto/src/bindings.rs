@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Object;
 use serde::{Deserialize, Serialize};
 
 use crate::controls::{Controls, InvolvedPeople};
 use crate::inbound::{InboundModes, InboundOptions, Scheme};
 pub use crate::principal::Principal;
+use crate::views::FourEyesRule;
 
 /// Separates the inputs of a key with several, and the pointers to them. No name or pointer of a bindings file has it.
 pub const KEY_SEPARATOR: char = '\n';
@@ -72,19 +73,15 @@ impl RunRules {
     }
 
     /// The four-eyes rule of a step, as in the bindings and in signed records.
-    pub fn four_eyes_json(&self, step: &str) -> Object {
+    pub fn four_eyes_rule(&self, step: &str) -> FourEyesRule {
         let Exclusion { requester, approvers_of } = self.four_eyes.get(step).cloned().unwrap_or_default();
         let InvolvedPeople { people_in, workers_of } = self.controls.excluded.get(step).cloned().unwrap_or_default();
-        let mut fields = Object::new();
-        if requester {
-            fields.set("requester", true);
+        FourEyesRule {
+            requester: requester.then_some(true).into(),
+            approvers_of: Vec::from_iter(approvers_of),
+            workers_of: Vec::from_iter(workers_of),
+            people_in: Vec::from_iter(people_in),
         }
-        for (name, list) in [("approvers_of", approvers_of), ("workers_of", workers_of), ("people_in", people_in)] {
-            if !list.is_empty() {
-                fields.set(name, list.into_iter().map(Value::from).collect::<Vec<_>>());
-            }
-        }
-        fields
     }
 }
 

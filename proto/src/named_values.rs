@@ -4,19 +4,13 @@
 macro_rules! named_values {
     ($(#[$doc:meta])* $type:ident { $($(#[$variant_doc:meta])* $variant:ident = $name:literal,)* }) => {
         $(#[$doc])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, quorate_views::View)]
         pub enum $type {
-            $($(#[$variant_doc])* #[serde(rename = $name)] $variant,)*
+            $($(#[$variant_doc])* #[serde(rename = $name)] #[view(rename = $name)] $variant,)*
         }
 
         impl $type {
             pub const ALL: &[Self] = &[$(Self::$variant,)*];
-
-            pub fn as_str(self) -> &'static str {
-                match self {
-                    $(Self::$variant => $name,)*
-                }
-            }
         }
     };
 }

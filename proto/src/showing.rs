@@ -23,12 +23,6 @@ named_values! {
     }
 }
 
-impl ValueKind {
-    pub fn parse(name: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|kind| kind.as_str() == name)
-    }
-}
-
 /// The name of an id is the field `text` of an object whose field `id` equals the argument.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct NameSource {

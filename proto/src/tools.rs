@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Span;
+use quorate_views::tool_rule::ToolRuleView;
+use quorate_views::{Fields, Raw, View};
 use serde::{Deserialize, Serialize};
 
-use crate::actions::ActionRule;
+use crate::actions::{ActionRule, filled, object_of, one_or_many};
 use crate::calendar::Calendar;
 use crate::codec::Named;
 use crate::condition::Condition;
@@ -116,22 +118,25 @@ pub struct Approved {
     pub values: BTreeMap<String, String>,
 }
 
+#[derive(View)]
+#[view(optional)]
+struct ReceiptRule {
+    approval: Raw<Value>,
+    values: Raw<Object>,
+}
+
 impl Approved {
-    /// As in the bindings, where `values` has this name.
-    pub fn to_json(&self, values: &str) -> Object {
-        let (mut fields, mut paths) = (Object::new(), Object::new());
-        match self.approvals.first() {
-            Some(only) if self.approvals.len() == 1 => fields.set("approval", only.as_str()),
-            Some(_) => fields.set("approval", list(&self.approvals)),
-            None => &mut fields,
-        };
-        for (name, path) in &self.values {
-            paths.set(name.as_str(), path.as_str());
-        }
-        if !paths.is_empty() {
-            fields.set(values, paths);
-        }
-        fields
+    /// The rule of a receipt, as in the bindings.
+    pub fn to_json(&self) -> Object {
+        ReceiptRule { approval: self.approval_json(), values: self.paths_json() }.into_object()
+    }
+
+    fn approval_json(&self) -> Raw<Value> {
+        (!self.approvals.is_empty()).then(|| one_or_many(&self.approvals)).into()
+    }
+
+    fn paths_json(&self) -> Raw<Object> {
+        filled(object_of(self.values.iter().map(|(name, path)| (name, path.as_str()))))
     }
 }
 
@@ -300,34 +305,31 @@ impl ToolRule {
         self.names_arguments() || self.calls.is_some() || self.effect != EffectRule::default()
     }
 
-    /// As in the bindings, in claims and in signed records.
     pub fn to_json(&self) -> Object {
-        let mut fields = self.approved.to_json("arguments");
-        let EffectRule { success, required, key_argument, action, announce } = &self.effect;
-        if let Some(action) = action {
-            action.add_to(&mut fields);
-        }
-        let others = [
-            ("free", (!self.free.is_empty()).then(|| list(&self.free))),
-            ("calls", self.calls.map(|calls| u64::from(calls).into())),
-            ("writes", self.writes.map(Value::from)),
-            ("repeatable", self.repeatable.then(|| true.into())),
-            ("hash_only", self.hash_only.then(|| true.into())),
-            ("success", (!success.0.is_empty()).then(|| success.to_json().into())),
-            // An action is required by default, and another call is not.
-            ("required", (*required != action.is_some()).then(|| (*required).into())),
-            ("key_argument", key_argument.as_deref().map(Value::from)),
-            ("announce", (*announce != action.is_some()).then(|| (*announce).into())),
-        ];
-        for (name, value) in others.into_iter().filter_map(|(name, value)| Some((name, value?))) {
-            fields.set(name, value);
-        }
-        fields
+        self.view().into_object()
     }
-}
 
-fn list(texts: &BTreeSet<String>) -> Value {
-    texts.iter().cloned().map(Value::from).collect::<Vec<_>>().into()
+    pub fn view(&self) -> ToolRuleView {
+        let EffectRule { success, required, key_argument, action, announce } = &self.effect;
+        let of_tool = || ToolRuleView {
+            approval: self.approved.approval_json(),
+            arguments: self.approved.paths_json(),
+            ..ToolRuleView::default()
+        };
+        ToolRuleView {
+            free: (!self.free.is_empty()).then(|| self.free.iter().cloned().collect()).into(),
+            calls: self.calls.map(u64::from).into(),
+            writes: self.writes,
+            repeatable: self.repeatable.then_some(true).into(),
+            hash_only: self.hash_only,
+            success: (!success.0.is_empty()).then(|| success.to_json()).into(),
+            // An action is required by default, and another call is not.
+            required: (*required != action.is_some()).then_some(*required),
+            key_argument: key_argument.clone(),
+            announce: (*announce != action.is_some()).then_some(*announce),
+            ..action.as_deref().map_or_else(of_tool, ActionRule::view)
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -339,7 +341,7 @@ pub struct ToolCall {
     pub hashed: BTreeMap<String, String>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, View)]
 pub enum CallOutcome {
     Done,
     /// The tool has answered with an error. It may have had an effect before.
@@ -347,21 +349,6 @@ pub enum CallOutcome {
     Unknown,
     /// The request has not reached the tool. Since feature level 5.
     NotMade,
-}
-
-impl CallOutcome {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Done => "done",
-            Self::Failed => "failed",
-            Self::Unknown => "unknown",
-            Self::NotMade => "not_made",
-        }
-    }
-
-    pub fn parse(text: &str) -> Option<Self> {
-        [Self::Done, Self::Failed, Self::Unknown, Self::NotMade].into_iter().find(|outcome| outcome.as_str() == text)
-    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -416,7 +403,7 @@ pub struct Settlement {
     pub note: String,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, View)]
 pub enum CallAnswer {
     /// Repeats get the reference as their result.
     Happened,
@@ -426,17 +413,6 @@ pub enum CallAnswer {
     Again,
     /// The call of an action did not happen, and is not wanted any more. The step goes on with the next action.
     Skip,
-}
-
-impl CallAnswer {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Happened => "happened",
-            Self::NotHappened => "not_happened",
-            Self::Again => "again",
-            Self::Skip => "skip",
-        }
-    }
 }
 
 /// What a [`Settlement`] has done.

@@ -17,6 +17,7 @@ use quorate_proto::{Caller, GroupId};
 use quorate_raft::groups::{GroupState, Unavailable};
 use quorate_service::api::{Api, Names};
 use quorate_service::operations::{OperationError, Operations};
+use quorate_views::Fields;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -58,8 +59,8 @@ pub struct DevPerson {
 }
 
 /// Reads an answer of a shard.
-pub(super) fn read_view<T: DeserializeOwned>(answer: &Object) -> Result<T, PageError> {
-    view::read(answer).map_err(|error| PageError::internal(&format!("the answer of a shard: {error}")))
+pub(super) fn read_view<T: Fields>(answer: &Object) -> Result<T, PageError> {
+    T::read_fields(answer).map_err(|error| PageError::internal(&format!("the answer of a shard: {error}")))
 }
 
 /// An answer of a tool.

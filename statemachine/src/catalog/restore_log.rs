@@ -1,6 +1,7 @@
 //! The entries of the audit log about a restore or a recovery, its skipped items, its release and the stores. They concern all organizations.
 
 use quorate_proto::catalog::AuditNote;
+use quorate_proto::views::AuditAct;
 use quorate_proto::{ClientInfo, FeatureLevels};
 
 use super::command::process::ProcessCommand;
@@ -43,7 +44,7 @@ pub fn add_restore(store: &mut dyn Store, row: &RestoreRow, items: &[UndoneItem]
     }
     // A program that follows the log has read up to the failure, and gets only later entries.
     let at = read::clock(store)?.max(row.at);
-    let what = if row.restored_to.is_some() { "cluster_restored" } else { "cluster_recovered" };
+    let what = if row.restored_to.is_some() { AuditAct::ClusterRestored } else { AuditAct::ClusterRecovered }.as_str();
     let mut all = organizations(store)?;
     all.extend(items.iter().map(|item| item.org.clone()).filter(|org| !org.is_empty()));
     all.sort();

@@ -3,29 +3,28 @@
 //! The audit log of a shard has a row for each run that was started, for each write of a person, for each work item
 //! that a deputy got, and for each event about a writing call ([`super::call_index`]). The row only names the place in the journal.
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
 use agentprocess::{EvidenceKind, Process};
-use quorate_proto::WorkItemId;
-use quorate_proto::comment::Comment;
-use quorate_proto::{AuditKey, ClientInfo, EventName, FileId, JournalPart, Page, RunId, codec};
+use quorate_proto::views::{AuditAct, AuditEntry, Origin};
+use quorate_proto::{AuditKey, FileId, JournalPart, Page, RunId, codec};
+use quorate_views::{Fields, Raw};
 
-use super::call_index::{amendments, entries, erasure};
+use super::call_index::{amendments, entries, erasure, tool_event};
 use super::questions::for_auditors;
 use super::run::change::WriteBatch;
-use super::run::data::{self, set_if_some};
+use super::run::data;
 use super::run::event::{Delivery, Event, JournalRow, Record, ToolEvent, WorkRecord};
 use super::run::gates::Facts;
 use super::run::head::Head;
 use super::run::input_files;
 use super::run::journal::Journal;
-use super::steps::item::{assigned_to, mode};
-use super::steps::reports;
 use super::storage::definitions::Definitions;
 use super::storage::keys::Key;
 use super::storage::ranges::{audit_range, audit_range_before};
 use super::storage::read;
 use super::submission::blind;
+use super::timeline::{Timeline, step_id};
 use super::tools;
 use super::tools::masking::{Secrets, SecretsByRun};
 use crate::store::{Fatal, Read, Row};
@@ -62,10 +61,11 @@ pub fn journal_part(
     let Some(head) = read::head(store, org, run)? else { return Ok(None) };
     let (definition, journal) = (definitions.of(store, &head)?, Journal::new(store, run));
     let (mut changes, mut files, mut bytes, mut revision) = (Vec::new(), Vec::new(), 0, first);
+    let timeline = Timeline { head: &head, process: &definition.process, journal: &journal };
     let secrets = Secrets::of_run(store, run)?;
     while revision <= head.revision && bytes < PART_BYTES {
         let row = journal.row(revision)?;
-        let mut shown = change(&head, &definition.process, &journal, revision, &row)?;
+        let mut shown = timeline.change(revision, &row)?.into_object();
         secrets.hide_until(revision, &mut shown);
         bytes += data::value_bytes(&shown.clone().into());
         changes.push(shown);
@@ -96,13 +96,14 @@ pub fn last_changes(
     let (definition, journal) = (definitions.of(store, &head)?, Journal::new(store, run));
     let hidden = blind::hidden(&head, &definition.process, &journal)?;
     let (mut changes, mut bytes, mut first) = (Vec::new(), 0, end + 1);
+    let timeline = Timeline { head: &head, process: &definition.process, journal: &journal };
     let secrets = Secrets::of_run(store, run)?;
     let rules = tools::rules(store, org, &head.process)?;
     while first > 1 && end + 1 - first < limit && bytes < PART_BYTES {
         first -= 1;
         let mut row = journal.row(first)?;
         blind::hide_in_row(&hidden, first, &mut row);
-        let mut shown = change(&head, &definition.process, &journal, first, &row)?;
+        let mut shown = timeline.change(first, &row)?.into_object();
         secrets.hide(&mut shown);
         tools::for_people::add_displays(&rules, &mut shown);
         bytes += data::value_bytes(&shown.clone().into());
@@ -163,8 +164,7 @@ fn show_log(
         let journal = Journal::new(store, run);
         let row = journal.row(revision)?;
         let definition = definitions.of(store, &head)?;
-        let mut fields = entry(&head, &definition.process, &row);
-        amendments::add_fields(Facts::stored(&definition.process, &head, &journal), &row, &mut fields)?;
+        let mut fields = entry(Facts::stored(&definition.process, &head, &journal), &row)?;
         entries::add_fields(store, run, revision, &row, &mut fields)?;
         secrets.get(store, run)?.hide_until(revision, &mut fields);
         bytes += codec::encoded_len(&fields) as u64;
@@ -188,99 +188,113 @@ pub(super) fn cited_files(work: &WorkRecord) -> impl Iterator<Item = FileId> {
 }
 
 /// The fields that each entry of a run has.
-pub(super) fn subject(head: &Head, process: &Process, row: &JournalRow) -> Object {
+pub(super) fn subject(head: &Head, process: &Process, row: &JournalRow) -> AuditEntry {
     // An approval without some actions is still an approval.
     let decision = row.events.iter().filter(|event| event.amendment().is_none()).find_map(act);
-    let (what, step) = decision.or_else(|| row.events.iter().find_map(act)).unwrap_or(("changed", None));
-    let mut fields = Object::new();
-    fields.set("at", row.at.to_string()).set("by", row.by.as_str()).set("what", what);
-    fields.set("run", head.run.to_string()).set("process", head.process.as_str());
-    set_if_some(&mut fields, "step", step.and_then(|step| step_id(process, step)));
-    fields
+    let (what, step) = decision.or_else(|| row.events.iter().find_map(act)).unwrap_or((AuditAct::Changed, None));
+    AuditEntry {
+        at: row.at.to_string(),
+        by: Some(row.by.clone()),
+        what: Raw::new(what),
+        run: head.run.to_string(),
+        process: head.process.clone(),
+        step: step.and_then(|step| step_id(process, step)).unwrap_or_default().to_owned(),
+        ..AuditEntry::default()
+    }
 }
 
-/// An entry of the audit log: who did what, when and from where. `hash` is that of the started version, or of the run data
-/// that the person saw.
-fn entry(head: &Head, process: &Process, row: &JournalRow) -> Object {
-    let mut fields = subject(head, process, row);
+/// An entry of the audit log, without the fields of a call.
+fn entry(facts: Facts<'_>, row: &JournalRow) -> Result<Object, Fatal> {
+    let mut entry = subject(facts.head, facts.process, row);
     let version = if let Some(Event::Started(started)) = row.events.first() { Some(&started.hash) } else { None };
-    let snapshot = row.write.as_ref().and_then(|write| write.snapshot.as_ref());
-    set_if_some(&mut fields, "hash", version.or(snapshot).map(String::as_str));
-    if let Some(Event::Reassigned { from, to, reason, .. }) = row.events.first() {
-        fields.set("assignedBefore", assigned_to(from)).set("assignedTo", assigned_to(to));
-        fields.set("reason", reason.as_str());
+    entry.hash = version.or(row.write.as_ref().and_then(|write| write.snapshot.as_ref())).cloned();
+    if let Some(Event::Reassigned { from, to, .. }) = row.events.first() {
+        entry.assigned_before = Some(from.into());
+        entry.assigned_to = Some(to.into());
     }
-    if let Some(Event::HoldSet { reason } | Event::HoldReleased { reason } | Event::ReaderRemoved { reason, .. }) =
-        row.events.first()
-    {
-        fields.set("reason", reason.as_str());
-    }
-    if let Some(Event::Tool { event, .. }) = row.events.first()
-        && let ToolEvent::Freed { reason, .. } = &**event
-    {
-        fields.set("reason", reason.as_str());
-    }
-    if let Some(Event::Tool { event, .. }) = row.events.first()
-        && let ToolEvent::Settled { number, tool, settlement, .. } = &**event
-    {
-        let reason = format!("Call {number}, of {tool}: {}. {}", settlement.answer.as_str(), settlement.note);
-        fields.set("reason", reason.trim_end());
-    }
+    entry.reason = reason_of_write(row);
+    let mut fields = entry.into_object();
+    // The order of these fields is that of the events.
     for event in &row.events {
+        let mut added = AuditEntry { reason: reason_of_event(event), ..AuditEntry::default() };
         if let Event::Answered { answer, .. } = event {
-            let mut answered = Object::new();
-            for_auditors::add_answer(&mut answered, head, &answer.0);
-            fields.set("answered", answered).set("requester", head.started_by.as_str());
-        } else if let Event::OneOfSeveral { count, .. } = event {
-            fields.set("reason", format!("One of {count} approvals at once."));
-        } else if let Event::Tool { event, .. } = event
-            && let ToolEvent::Skipped { action, tool, note } = &**event
-        {
-            fields.set("reason", format!("Action {action}, of {tool}. {note}"));
-        } else if let Some(amendment) = event.amendment() {
-            fields.set("reason", amendment.summary());
+            added.answered = Some(for_auditors::answer(facts.head, &answer.0, None));
+            added.requester = Some(facts.head.started_by.clone());
         }
+        added.write_fields(&mut fields);
     }
-    if let Some(write) = &row.write {
-        set_client(&mut fields, &write.client);
-    }
-    fields
+    let from = row.write.as_ref().and_then(|write| Origin::of(&write.client));
+    AuditEntry { from, amended: amendments::of_row(facts, row)?, ..AuditEntry::default() }.write_fields(&mut fields);
+    Ok(fields)
 }
 
-/// The name of what a caller did, and its step. `None` for the consequences.
-pub(super) fn act(event: &Event) -> Option<(&'static str, Option<u32>)> {
+fn reason_of_write(row: &JournalRow) -> Option<String> {
+    if let Event::Reassigned { reason, .. }
+    | Event::HoldSet { reason }
+    | Event::HoldReleased { reason }
+    | Event::ReaderRemoved { reason, .. } = row.events.first()?
+    {
+        return Some(reason.clone());
+    }
+    let (_, event) = tool_event(row)?;
+    if let ToolEvent::Freed { reason, .. } = event {
+        return Some(reason.clone());
+    }
+    let ToolEvent::Settled { number, tool, settlement, .. } = event else { return None };
+    let reason = format!("Call {number}, of {tool}: {}. {}", settlement.answer.as_str(), settlement.note);
+    Some(reason.trim_end().to_owned())
+}
+
+fn reason_of_event(event: &Event) -> Option<String> {
+    if let Event::OneOfSeveral { count, .. } = event {
+        Some(format!("One of {count} approvals at once."))
+    } else if let Event::Tool { event, .. } = event
+        && let ToolEvent::Skipped { action, tool, note } = &**event
+    {
+        Some(format!("Action {action}, of {tool}. {note}"))
+    } else {
+        Some(event.amendment()?.summary())
+    }
+}
+
+/// What a caller did, and its step. `None` for the consequences.
+pub(super) fn act(event: &Event) -> Option<(AuditAct, Option<u32>)> {
     match event {
-        Event::Started(_) => Some(("started", None)),
-        Event::EventHeld { .. } => Some(("event_sent", None)),
-        Event::Ended { outcome: None, .. } => Some(("cancelled", None)),
-        Event::HoldSet { .. } => Some(("hold_set", None)),
-        Event::HoldReleased { .. } => Some(("hold_released", None)),
-        Event::Reassigned { step, .. } => Some(("reassigned", Some(*step))),
-        Event::StopRequested { .. } => Some(("stop_requested", None)),
-        Event::StopDeclined { .. } => Some(("stop_declined", None)),
-        Event::Confirmed { .. } => Some(("confirmed", None)),
-        Event::ReaderRemoved { .. } => Some(("reader_removed", None)),
-        Event::Commented(comment) => Some((if comment.question.is_some() { "asked" } else { "commented" }, None)),
-        Event::ClaimEnded { step, .. } => Some(("claim_ended", Some(*step))),
+        Event::Started(_) => Some((AuditAct::Started, None)),
+        Event::EventHeld { .. } => Some((AuditAct::EventSent, None)),
+        Event::Ended { outcome: None, .. } => Some((AuditAct::Cancelled, None)),
+        Event::HoldSet { .. } => Some((AuditAct::HoldSet, None)),
+        Event::HoldReleased { .. } => Some((AuditAct::HoldReleased, None)),
+        Event::Reassigned { step, .. } => Some((AuditAct::Reassigned, Some(*step))),
+        Event::StopRequested { .. } => Some((AuditAct::StopRequested, None)),
+        Event::StopDeclined { .. } => Some((AuditAct::StopDeclined, None)),
+        Event::Confirmed { .. } => Some((AuditAct::Confirmed, None)),
+        Event::ReaderRemoved { .. } => Some((AuditAct::ReaderRemoved, None)),
+        Event::Commented(comment) => {
+            Some((if comment.question.is_some() { AuditAct::Asked } else { AuditAct::Commented }, None))
+        }
+        Event::ClaimEnded { step, .. } => Some((AuditAct::ClaimEnded, Some(*step))),
         Event::Tool { step, event } if matches!(**event, ToolEvent::Settled { .. }) => {
-            Some(("call_settled", Some(*step)))
+            Some((AuditAct::CallSettled, Some(*step)))
         }
         Event::Tool { step, event } if matches!(**event, ToolEvent::Skipped { .. }) => {
-            Some(("action_skipped", Some(*step)))
+            Some((AuditAct::ActionSkipped, Some(*step)))
         }
         Event::Tool { step, event } if matches!(**event, ToolEvent::MadeByHand { .. }) => {
-            Some(("call_made_by_hand", Some(*step)))
+            Some((AuditAct::CallMadeByHand, Some(*step)))
         }
         Event::Tool { step, .. } if event.amendment().is_some() => Some((event.amendment()?.act(), Some(*step))),
         // Any other answer has an effect, and the event of that follows.
-        Event::Answered { step, answer, .. } => answer.0.needs_second_person.then_some(("answered", Some(*step))),
-        Event::Tool { step, event } => {
-            matches!(**event, ToolEvent::Freed { .. }).then_some(("call_freed", Some(*step)))
+        Event::Answered { step, answer, .. } => {
+            answer.0.needs_second_person.then_some((AuditAct::Answered, Some(*step)))
         }
-        Event::CheckEscalated(escalation) => Some(("submitted", Some(escalation.step))),
-        Event::Escalated { step, .. } | Event::Asked { step, .. } => Some(("escalated", Some(*step))),
-        Event::Returned { step, .. } => Some(("returned", Some(*step))),
-        Event::Completed { step, record, .. } => record_name(record).map(|name| (name, Some(*step))),
+        Event::Tool { step, event } => {
+            matches!(**event, ToolEvent::Freed { .. }).then_some((AuditAct::CallFreed, Some(*step)))
+        }
+        Event::CheckEscalated(escalation) => Some((AuditAct::Submitted, Some(escalation.step))),
+        Event::Escalated { step, .. } | Event::Asked { step, .. } => Some((AuditAct::Escalated, Some(*step))),
+        Event::Returned { step, .. } => Some((AuditAct::Returned, Some(*step))),
+        Event::Completed { step, record, .. } => act_of_record(record).map(|act| (act, Some(*step))),
         Event::Reached { .. }
         | Event::ItemOpened { .. }
         | Event::Claimed { .. }
@@ -309,223 +323,13 @@ pub(super) fn act(event: &Event) -> Option<(&'static str, Option<u32>)> {
     }
 }
 
-fn record_name(record: &Record) -> Option<&'static str> {
+fn act_of_record(record: &Record) -> Option<AuditAct> {
     Some(match record {
-        Record::Work(_) => "completed",
-        Record::Approved { .. } => "approved",
-        Record::Rejected { .. } => "rejected",
-        Record::Failed { .. } => "failed",
-        Record::Delivered(Delivery::Now(_)) => "event_sent",
+        Record::Work(_) => AuditAct::Completed,
+        Record::Approved { .. } => AuditAct::Approved,
+        Record::Rejected { .. } => AuditAct::Rejected,
+        Record::Failed { .. } => AuditAct::Failed,
+        Record::Delivered(Delivery::Now(_)) => AuditAct::EventSent,
         Record::Delivered(Delivery::Held(_)) | Record::Waited => return None,
     })
-}
-
-/// A journal row with all its events.
-fn change(head: &Head, process: &Process, journal: &Journal, revision: u64, row: &JournalRow) -> Result<Object, Fatal> {
-    let mut fields = Object::new();
-    fields.set("revision", revision).set("at", row.at.to_string()).set("by", row.by.as_str());
-    if let Some(write) = &row.write {
-        set_if_some(&mut fields, "requestId", Some(write.request.as_str()).filter(|id| !id.is_empty()));
-        set_if_some(&mut fields, "snapshot", write.snapshot.as_deref());
-        set_client(&mut fields, &write.client);
-    }
-    let events = row.events.iter().map(|event| Ok(show(head, process, journal, event, row.at)?.into()));
-    fields.set("events", events.collect::<Result<Vec<Value>, Fatal>>()?);
-    Ok(fields)
-}
-
-/// Adds where a call came from, as far as that is known.
-pub fn set_client(fields: &mut Object, client: &ClientInfo) {
-    let mut from = Object::new();
-    set_if_some(&mut from, "address", client.address.as_deref());
-    set_if_some(&mut from, "client", client.id.as_deref());
-    if !from.is_empty() {
-        fields.set("from", from);
-    }
-}
-
-fn show(head: &Head, process: &Process, journal: &Journal, event: &Event, at: Timestamp) -> Result<Object, Fatal> {
-    let of_run = |what: EventName| with(Object::new(), "what", what.as_str());
-    let of_step = |what: EventName, step: &u32| {
-        let mut fields = of_run(what);
-        set_if_some(&mut fields, "step", step_id(process, *step));
-        fields
-    };
-    let mut fields = match event {
-        Event::Started(_) => of_run(EventName::Started),
-        Event::Reached { step, .. } => of_step(EventName::Reached, step),
-        Event::ItemOpened { step, .. } => of_step(EventName::WorkItemOpened, step),
-        Event::Claimed { step, .. } => of_step(EventName::Claimed, step),
-        Event::Renewed { step, .. } => of_step(EventName::Renewed, step),
-        Event::LeaseEnded { step } => of_step(EventName::LeaseEnded, step),
-        Event::Refused { step, .. } => of_step(EventName::Refused, step),
-        Event::Escalated { step, .. } | Event::Asked { step, .. } => of_step(EventName::Escalated, step),
-        Event::Answered { step, .. } => of_step(EventName::Answered, step),
-        Event::EvaluationStarted { step, .. } => of_step(EventName::CheckStarted, step),
-        Event::EvaluationEnded { step, .. } => of_step(EventName::CheckEnded, step),
-        Event::CheckFailed { step, .. } => of_step(EventName::CheckFailed, step),
-        Event::CheckEscalated(escalation) => of_step(EventName::CheckEscalated, &escalation.step),
-        Event::Returned { step, .. } => of_step(EventName::Returned, step),
-        Event::Completed { step, .. } => of_step(EventName::Completed, step),
-        Event::Passed { step } => of_step(EventName::Passed, step),
-        Event::Joined { entry, .. } => of_step(EventName::Joined, entry),
-        Event::Rewound { .. } => of_run(EventName::Rewound),
-        Event::ApprovalsVoided { .. } => of_run(EventName::ApprovalsVoided),
-        Event::EventHeld { .. } => of_run(EventName::EventHeld),
-        Event::Overdue { step } => of_step(EventName::Overdue, step),
-        Event::Ended { outcome: Some(_), .. } => of_run(EventName::Ended),
-        Event::Ended { outcome: None, .. } => of_run(EventName::Cancelled),
-        Event::HoldSet { .. } => of_run(EventName::HoldSet),
-        Event::HoldReleased { .. } => of_run(EventName::HoldReleased),
-        Event::Reassigned { step, .. } => of_step(EventName::Reassigned, step),
-        Event::StopRequested { .. } => of_run(EventName::StopRequested),
-        Event::StopDeclined { .. } => of_run(EventName::StopDeclined),
-        Event::Restored { .. } => of_run(EventName::Restored),
-        Event::Confirmed { .. } => of_run(EventName::Confirmed),
-        Event::ReaderRemoved { .. } => of_run(EventName::ReaderRemoved),
-        Event::GivenBack { step, .. } => of_step(EventName::GivenBack, step),
-        Event::ClaimEnded { step, .. } => of_step(EventName::ClaimEnded, step),
-        Event::Paused { step, .. } => of_step(EventName::Paused, step),
-        Event::PauseEnded { step } => of_step(EventName::PauseEnded, step),
-        Event::Reported { step, .. } => of_step(EventName::Reported, step),
-        Event::Blocked { step, .. } => of_step(EventName::Blocked, step),
-        Event::RuleHeld { step, .. } => of_step(EventName::RuleHeld, step),
-        Event::Commented(_) => of_run(EventName::Commented),
-        Event::OneOfSeveral { step, .. } => of_step(EventName::OneOfSeveral, step),
-        Event::VerdictHidden { step } => of_step(EventName::VerdictHidden, step),
-        Event::SampleEnded { step } => of_step(EventName::SampleEnded, step),
-        Event::Tool { step, event } => of_step(tools::view::name(event), step),
-    };
-    add_details(&mut fields, (head, process, journal), event, at)?;
-    Ok(fields)
-}
-
-/// Adds all that an event holds besides its step.
-fn add_details(
-    fields: &mut Object,
-    (head, process, journal): (&Head, &Process, &Journal),
-    event: &Event,
-    at: Timestamp,
-) -> Result<(), Fatal> {
-    match event {
-        Event::Started(started) => {
-            fields.set("process", started.process.as_str()).set("version", u64::from(started.version));
-            fields.set("hash", started.hash.as_str()).set("mode", mode(head)).set("inputs", started.inputs.clone());
-            input_files::add_to(fields, journal)?;
-        }
-        Event::Reached { due, fires, .. } => {
-            set_if_some(fields, "due", due.map(|at| at.to_string()).as_deref());
-            set_if_some(fields, "fires", fires.map(|at| at.to_string()).as_deref());
-        }
-        Event::ItemOpened { assigned, .. } => {
-            fields.set("assignedTo", assigned_to(assigned));
-        }
-        Event::Claimed { expires, .. } => {
-            fields.set("expiresAt", expires.to_string());
-        }
-        Event::Renewed { expires, progress, .. } => {
-            fields.set("expiresAt", expires.to_string());
-            set_if_some(fields, "progress", progress.as_deref());
-        }
-        Event::Refused { issues, .. } => {
-            fields.set("issues", texts(issues));
-        }
-        Event::Escalated { note, group, .. } => {
-            fields.set("note", note.as_str()).set("group", group.as_str());
-        }
-        Event::Asked { to, question, .. } => for_auditors::add_question(fields.set("group", to.name()), &question.0),
-        Event::Answered { answer, rules, .. } => {
-            for_auditors::add_answer(fields.set("rules", rules.clone()), head, &answer.0);
-        }
-        Event::CheckFailed { issues, verdict, .. } => {
-            fields.set("issues", texts(issues)).set("check", verdict.clone());
-        }
-        Event::CheckEscalated(check) => {
-            let work = data::record(&Record::Work(check.candidate.clone()), &check.by, at, journal)?;
-            fields.set("issues", texts(&check.issues)).set("check", check.verdict.clone());
-            fields.set("group", check.group.as_str()).set("record", work);
-        }
-        Event::Returned { note, .. } | Event::Confirmed { note } => _ = fields.set("note", note.as_str()),
-        Event::Restored { summary, undone } => _ = fields.set("summary", summary.as_str()).set("undone", texts(undone)),
-        Event::Completed { by, record, .. } => {
-            fields.set("record", data::record(record, by, at, journal)?);
-        }
-        Event::Rewound { steps } => _ = fields.set("steps", step_ids(process, steps)),
-        Event::ApprovalsVoided { steps, branches } => {
-            let entries = branches.iter().map(|(_, entry)| entry);
-            fields.set("steps", step_ids(process, steps)).set("branches", step_ids(process, entries));
-        }
-        Event::EventHeld { name, data, .. } => {
-            fields.set("name", name.as_str()).set("data", data.clone());
-        }
-        Event::Ended { outcome, note, .. } => {
-            set_if_some(fields, "outcome", outcome.as_deref());
-            set_if_some(fields, "note", note.as_deref());
-        }
-        Event::HoldSet { reason }
-        | Event::HoldReleased { reason }
-        | Event::StopRequested { reason }
-        | Event::StopDeclined { reason } => {
-            fields.set("reason", reason.as_str());
-        }
-        Event::Reassigned { from, to, reason, .. } => {
-            fields.set("assignedBefore", assigned_to(from)).set("assignedTo", assigned_to(to));
-            fields.set("reason", reason.as_str());
-        }
-        Event::GivenBack { note, .. } => set_if_some(fields, "note", note.as_deref()),
-        Event::ClaimEnded { holder, reason, .. } => {
-            fields.set("holder", holder.as_str()).set("reason", reason.as_str());
-        }
-        Event::Paused { until, .. } => {
-            fields.set("until", until.to_string());
-        }
-        Event::Blocked { lacking, .. } => _ = fields.set("lacking", texts(lacking)),
-        Event::ReaderRemoved { reader, reason } => {
-            fields.set("reader", reader.to_string()).set("reason", reason.as_str());
-        }
-        Event::RuleHeld { rule, .. } => _ = fields.set("rule", rule.clone()),
-        Event::Commented(comment) => add_comment(fields, head.run, comment),
-        Event::OneOfSeveral { count, .. } => _ = fields.set("count", u64::from(*count)),
-        Event::Tool { event, .. } => tools::view::add_details(fields, event),
-        Event::Reported { report, .. } => {
-            fields.set("report", reports::fields(report));
-        }
-        Event::LeaseEnded { .. }
-        | Event::PauseEnded { .. }
-        | Event::VerdictHidden { .. }
-        | Event::SampleEnded { .. }
-        | Event::EvaluationStarted { .. }
-        | Event::EvaluationEnded { .. }
-        | Event::Passed { .. }
-        | Event::Joined { .. }
-        | Event::Overdue { .. } => {}
-    }
-    Ok(())
-}
-
-fn step_ids<'a>(process: &Process, steps: impl IntoIterator<Item = &'a u32>) -> Vec<Value> {
-    steps.into_iter().filter_map(|step| step_id(process, *step).map(Value::from)).collect()
-}
-
-fn add_comment(fields: &mut Object, run: RunId, Comment { text, file, question }: &Comment) {
-    fields.set("text", text.as_str());
-    if let Some(question) = question {
-        fields.set("to", question.to.name()).set("item", WorkItemId { run, number: question.item }.to_string());
-    }
-    if let Some(file) = file {
-        fields.set("file", input_files::to_json(file.clone()));
-    }
-}
-
-fn with(mut fields: Object, key: &str, value: impl Into<Value>) -> Object {
-    fields.set(key, value);
-    fields
-}
-
-pub(super) fn step_id(process: &Process, step: u32) -> Option<&str> {
-    process.steps.get(step as usize).map(|step| step.id.as_str())
-}
-
-fn texts(texts: &[String]) -> Vec<Value> {
-    texts.iter().map(|text| text.as_str().into()).collect()
 }

@@ -15,7 +15,7 @@
 //! | 6 | The same for one subject | `access::query`, `pauses::install`, `people::reassign`, `people::review`, `restored::announcements`, `restored::compare`, `submission::refused_work` |
 //! | 5 | What follows each change of a run | `blocking`, `catch_up`, `finish` |
 //! | 4 | Subjects with rows about runs | `access`, `call_index`, `deletion`, `figures`, `limits`, `lists`, `people`, `questions`, `request_ids`, `restored`, `steps`, `submission`, `webhooks` |
-//! | 4 | Views of them | `audit`, `outbox`, `topics`, `view`, `storage::verify`, `tools::backfill`, `tools::for_people` |
+//! | 4 | Views of them | `audit`, `outbox`, `timeline`, `topics`, `view`, `storage::verify`, `tools::backfill`, `tools::for_people` |
 //! | 4 | Actions in front of people | `actions::amend`, `actions::voiding`, `actions::view` |
 //! | 3 | Tool calls | `tools`, `actions` |
 //! | 3 | The questions about them | `questions::ask`, `questions::waivers`, `questions::seen`, `questions::released::subjects`, `questions::released::level_6` |
@@ -57,6 +57,7 @@ pub mod run;
 pub mod steps;
 pub mod storage;
 pub mod submission;
+mod timeline;
 pub mod timers;
 pub mod tools;
 pub mod topics;

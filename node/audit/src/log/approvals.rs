@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::ensure;
 use quorate_model::sentence::quantity;
+use quorate_proto::views::RecordedRule;
 use serde::Serialize;
 
 use super::by_hand::MadeByHand;
@@ -111,17 +112,18 @@ impl Approvals {
                 found.not_made += 1;
                 continue;
             }
-            found.add(call);
+            let rule = call.details.rule();
+            found.add(call, &rule);
             unchecked.add_if(Subject::Approvals, !demands.rules && !demands.four_eyes);
             let is_hidden = call.is_erased && !log.accepted_erasures.contains(&*call.id.run);
-            match judge.judge(call) {
+            match judge.judge(call, &rule) {
                 Verdict::Followed => {}
                 Verdict::NoApprovalRule => unchecked.add_if(Subject::CallsWithoutApprovalRule, demands.rules),
                 Verdict::LacksData if is_hidden && demands.rules => found.add_breach(call, Breach::Erased),
                 Verdict::LacksData => unchecked.add(Subject::Thresholds, 1),
                 // `--four-eyes` demands proof for each call.
                 Verdict::Broken(Breach::NotApproved { .. } | Breach::AboveThreshold { .. })
-                    if call.details.is_announced() && !demands.four_eyes =>
+                    if rule.announced_at.is_present() && !demands.four_eyes =>
                 {
                     unchecked.add(Subject::LostApprovals, 1);
                 }
@@ -158,14 +160,14 @@ impl Approvals {
         self.broken_rules.push(BrokenRule { id: call.id.clone(), at: call.at.to_string(), tool, breach });
     }
 
-    fn add(&mut self, call: &Call<Consent>) {
+    fn add(&mut self, call: &Call<Consent>, rule: &RecordedRule) {
         let consent = &call.details;
-        if let Some(allowed_by) = consent.allowed_by() {
+        if let Some(allowed_by) = &rule.allowed_by {
             self.overrides.push(Override {
                 id: call.id.clone(),
                 at: call.at.to_string(),
                 tool: call.tool.to_string(),
-                allowed_by: allowed_by.to_owned(),
+                allowed_by: allowed_by.clone(),
             });
         }
         let counts = self.tools.entry(call.tool.to_string()).or_default();
@@ -184,8 +186,8 @@ impl Approvals {
             tool: call.tool.to_string(),
             requester: consent.requester.clone(),
             approved_by: consent.approvers.clone(),
-            passed_approval_if: consent.needed_no_approval(),
-            of_another_cluster: consent.is_announced(),
+            passed_approval_if: consent.needed_no_approval(rule),
+            of_another_cluster: rule.announced_at.is_present(),
         });
     }
 }

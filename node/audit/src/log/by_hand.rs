@@ -1,9 +1,8 @@
 //! Finds the payments that people have made themselves. No limit and no threshold has judged those.
 
-use agentprocess::json::{Object, Value};
+use quorate_proto::question::Answer;
+use quorate_proto::views::{AuditAct, AuditEntry};
 use serde::Serialize;
-
-use super::export::{text, texts};
 
 /// An action that a person has recorded as made, or a step with open actions that she has completed.
 #[derive(Serialize)]
@@ -24,24 +23,21 @@ pub struct MadeByHand {
 
 impl MadeByHand {
     /// For each line of a file.
-    pub(super) fn of(entry: &Object) -> Option<Self> {
-        let answered = entry.get("answered").and_then(Value::as_object);
-        let is_completion = answered.is_some_and(|answered| text(answered, "answer") == "completed");
-        if text(entry, "mode") == "test" || !(is_completion || text(entry, "what") == "call_made_by_hand") {
+    pub(super) fn of(entry: &AuditEntry) -> Option<Self> {
+        let is_completion =
+            entry.answered.as_ref().is_some_and(|answered| answered.answer.get() == Some(Answer::Complete));
+        if entry.is_test() || !(is_completion || entry.is(AuditAct::CallMadeByHand)) {
             return None;
         }
-        let list = |fields: Option<&Object>, name| {
-            fields.into_iter().flat_map(|it| texts(it, name)).map(str::to_owned).collect()
-        };
         Some(Self {
-            run: text(entry, "run").to_owned(),
-            step: text(entry, "step").to_owned(),
-            at: text(entry, "at").to_owned(),
-            by: text(entry, "by").to_owned(),
-            call: entry.get("call").and_then(Value::as_u64),
-            tool: entry.get("tool").and_then(Value::as_str).map(str::to_owned),
-            question: list(answered, "question"),
-            stopped_by: list(entry.get("rule").and_then(Value::as_object), "stoppedBy"),
+            run: entry.run.clone(),
+            step: entry.step.clone(),
+            at: entry.at.clone(),
+            by: entry.by.clone().unwrap_or_default(),
+            call: entry.call.get(),
+            tool: entry.tool.clone(),
+            question: entry.answered.iter().flat_map(|answered| answered.question.texts()).map(str::to_owned).collect(),
+            stopped_by: entry.rule.get().unwrap_or_default().stopped_by.texts().map(str::to_owned).collect(),
         })
     }
 }

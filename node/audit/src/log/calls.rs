@@ -5,11 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
+use quorate_proto::tools::{CallAnswer, CallOutcome};
+use quorate_proto::views::{AuditAct, AuditEntry};
 use serde::{Serialize, Serializer};
 
-use super::export::{is_set, text, time};
+use super::export::time;
 
 pub(crate) struct Calls<D> {
     /// Oldest first.
@@ -72,28 +73,30 @@ impl<D: Details> Calls<D> {
     }
 
     /// For each line of a file. `details` is called if the line begins a call.
-    pub(crate) fn add(&mut self, entry: &Object, details: impl FnOnce() -> D) {
-        match text(entry, "what") {
-            "call_begun" | "call_made_by_hand" if text(entry, "mode") == "test" => self.of_test_runs += 1,
-            "call_begun" | "call_made_by_hand" => self.begin(entry, details()),
-            "call_refused" => self.refused += 1,
-            "call_ended" | "call_settled" if !is_set(entry, "needsSecondPerson") => self.update(entry),
-            _ => {}
+    pub(crate) fn add(&mut self, entry: &AuditEntry, details: impl FnOnce() -> D) {
+        match entry.what.get() {
+            Some(AuditAct::CallBegun | AuditAct::CallMadeByHand) if entry.is_test() => self.of_test_runs += 1,
+            Some(AuditAct::CallBegun | AuditAct::CallMadeByHand) => self.begin(entry, details()),
+            Some(AuditAct::CallRefused) => self.refused += 1,
+            Some(AuditAct::CallEnded | AuditAct::CallSettled) if entry.needs_second_person != Some(true) => {
+                self.update(entry);
+            }
+            Some(_) | None => {}
         }
     }
 
-    fn begin(&mut self, entry: &Object, details: D) {
+    fn begin(&mut self, entry: &AuditEntry, details: D) {
         let mut call = Call {
             id: self.id(entry),
-            at: Timestamp::parse(text(entry, "announcedAt")).unwrap_or_else(|| time(entry)),
-            tool: self.share(text(entry, "tool")),
-            is_action: entry.get("action").is_some(),
-            is_erased: is_set(entry, "erased"),
+            at: entry.announced_at.as_str().and_then(Timestamp::parse).unwrap_or_else(|| time(entry)),
+            tool: self.share(entry.tool.as_deref().unwrap_or_default()),
+            is_action: entry.action.is_present(),
+            is_erased: entry.erased,
             outcome: Outcome::Unknown,
             details,
         };
-        if text(entry, "what") == "call_made_by_hand" {
-            call.finish(text(entry, "result"));
+        if entry.is(AuditAct::CallMadeByHand) {
+            call.finish(entry.result.as_deref().unwrap_or_default());
         } else {
             self.open.insert(call.id.clone(), self.all.len());
         }
@@ -101,30 +104,33 @@ impl<D: Details> Calls<D> {
     }
 
     /// A call that began before the log's period is not collected.
-    fn update(&mut self, entry: &Object) {
+    fn update(&mut self, entry: &AuditEntry) {
         let id = self.id(entry);
-        let (outcome, answer) = (text(entry, "outcome"), text(entry, "answer"));
+        let (outcome, answer) = (entry.outcome.get(), entry.answer.get());
         let Some(call) = self.open.get(&id).map(|position| &mut self.all[*position]) else {
-            let is_done = (outcome == "done" || answer == "happened") && text(entry, "mode") != "test";
+            let is_done =
+                (outcome == Some(CallOutcome::Done) || answer == Some(CallAnswer::Happened)) && !entry.is_test();
             self.done_earlier += usize::from(is_done);
             return;
         };
         match (outcome, answer) {
             _ if call.outcome == Outcome::Done => {}
-            ("done", _) => call.finish(text(entry, "result")),
-            (_, "happened") => call.finish(text(entry, "reason")),
-            ("not_made", _) | (_, "not_happened" | "skip") => call.outcome = Outcome::NotMade,
-            ("failed", _) if call.outcome == Outcome::Unknown => call.outcome = Outcome::Failed,
+            (Some(CallOutcome::Done), _) => call.finish(entry.result.as_deref().unwrap_or_default()),
+            (_, Some(CallAnswer::Happened)) => call.finish(entry.reason.as_deref().unwrap_or_default()),
+            (Some(CallOutcome::NotMade), _) | (_, Some(CallAnswer::NotHappened | CallAnswer::Skip)) => {
+                call.outcome = Outcome::NotMade;
+            }
+            (Some(CallOutcome::Failed), _) if call.outcome == Outcome::Unknown => call.outcome = Outcome::Failed,
             _ => {}
         }
-        if outcome == "done" {
+        if outcome == Some(CallOutcome::Done) {
             self.open.remove(&id);
         }
     }
 
-    fn id(&mut self, entry: &Object) -> CallId {
-        let call = entry.get("call").and_then(Value::as_u64).unwrap_or(0);
-        CallId { run: text(entry, "run").into(), step: self.share(text(entry, "step")), call }
+    fn id(&mut self, entry: &AuditEntry) -> CallId {
+        let call = entry.call.get().unwrap_or(0);
+        CallId { run: entry.run.as_str().into(), step: self.share(&entry.step), call }
     }
 
     fn share(&mut self, name: &str) -> Arc<str> {

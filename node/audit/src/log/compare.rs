@@ -8,21 +8,29 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use agentprocess::json::{self, Object, Value};
 use agentprocess::time::Timestamp;
 use anyhow::ensure;
+use quorate_proto::views::{
+    Answered, AuditAct, AuditEntry, CallEvent, Change, Completed, Escalated, Event, EventKind, SentEvent, Started,
+};
 use quorate_statemachine::shard::call_index::erasure::anonymize;
 use quorate_statemachine::shard::tools::masking::held_call;
+use quorate_views::held_call::HeldCallInputs;
+use quorate_views::record::Record;
+use quorate_views::tool_rule::ToolRuleView;
+use quorate_views::{Fields, Lenient, Raw, View};
 use serde::Serialize;
 
-use super::export::{Export, is_set, text, time};
-use crate::record::Content;
+use super::export::{Export, time};
+use crate::record::{Content, Line, LineKind, PREVIOUS};
 
 /// A write gets its time before it is committed. So an export can lack a write of its last moments.
 const COMMIT_MS: i64 = 60_000;
 const DEPTH_MAX: usize = 256;
 /// What both a record and a log have.
-const SHARED_ACTS: [&str; 5] = ["started", "approved", "rejected", "call_begun", "call_ended"];
-const SHARED_FIELDS: [&str; 7] = ["step", "call", "tool", "key", "arguments", "hashed", "outcome"];
-/// A tool whose rule has one of these fields counts as writing.
-const WRITING_RULES: [&str; 5] = ["approval", "approvals", "arguments", "free", "calls"];
+const SHARED_ACTS: [AuditAct; 5] =
+    [AuditAct::Started, AuditAct::Approved, AuditAct::Rejected, AuditAct::CallBegun, AuditAct::CallEnded];
+/// The fields that hold the data of users, which gets no new fields.
+const USER_DATA: [&str; 5] =
+    [CallEvent::ARGUMENTS, CallEvent::HASHED, Started::INPUTS, Record::OUTPUT, SentEvent::DATA];
 
 /// The changes or entries of a file. As text, since parsed JSON takes several times the memory.
 #[derive(Default)]
@@ -61,28 +69,32 @@ struct Side<'a> {
 }
 
 impl Lines {
-    pub(crate) fn add(&mut self, line: u64, fields: &Object) {
-        if matches!(text(fields, "type"), "change" | "entry") {
-            let mut fields = fields.clone();
-            fields.remove("prev");
+    pub(crate) fn add(&mut self, line: &Line<'_>) {
+        if matches!(line.kind, Some(LineKind::Change | LineKind::Entry)) {
+            let mut fields = line.fields.clone();
+            fields.remove(PREVIOUS);
             remove_held_arguments(&mut fields);
-            self.0.push((line, Value::from(fields).to_string()));
+            self.0.push((line.number, Value::from(fields).to_string()));
         }
     }
 
     fn parsed(&self) -> impl Iterator<Item = (u64, Object)> {
         self.0.iter().map(|(line, json)| (*line, parse(json)))
     }
+
+    fn entries_of(&self, act: AuditAct) -> impl Iterator<Item = AuditEntry> {
+        self.parsed().map(|(_, fields)| AuditEntry::read_lenient(&fields)).filter(move |entry| entry.is(act))
+    }
 }
 
 /// An export from before the proposal of a held call masks all its arguments. The input `digest` stands for them.
 fn remove_held_arguments(change: &mut Object) {
-    if let Some(Value::Array(events)) = change.get_mut("events")
+    if let Some(Value::Array(events)) = change.get_mut(Change::EVENTS)
         && let Some(Value::Object(started)) = events.first_mut()
-        && let Some(Value::Object(inputs)) = started.get_mut("inputs")
+        && let Some(Value::Object(inputs)) = started.get_mut(Started::INPUTS)
         && held_call(inputs).is_some()
     {
-        inputs.remove("arguments");
+        inputs.remove(HeldCallInputs::ARGUMENTS);
     }
 }
 
@@ -97,8 +109,7 @@ pub(crate) fn compare(mut files: [(&Export, &Lines); 2]) -> anyhow::Result<Compa
     ensure!(runs.contains(&None) || runs[0] == runs[1], "{names} are records of different runs");
     let mixed_run = runs[0].xor(runs[1]);
     let logs = files.iter().filter(|(export, _)| mixed_run.is_some() && run_of(export).is_none());
-    let mut calls = logs.flat_map(|(_, lines)| lines.parsed()).filter(|(_, entry)| text(entry, "what") == "call_begun");
-    let first_call = calls.next().map(|(_, entry)| time(&entry));
+    let first_call = logs.flat_map(|(_, lines)| lines.entries_of(AuditAct::CallBegun)).next().map(|entry| time(&entry));
     let sides = files.map(|(export, lines)| {
         let facts = match mixed_run {
             Some(run) => shared_facts(lines, run, first_call),
@@ -106,8 +117,7 @@ pub(crate) fn compare(mut files: [(&Export, &Lines); 2]) -> anyhow::Result<Compa
         };
         Side { export, facts }
     });
-    let erasures = files[1].1.parsed().filter(|(_, entry)| text(entry, "what") == "erasure_requested");
-    let found = pair(&sides, &erasures.map(|(_, entry)| text(&entry, "run").to_owned()).collect());
+    let found = pair(&sides, &files[1].1.entries_of(AuditAct::ErasureRequested).map(|entry| entry.run).collect());
     ensure!(
         found.agreed + found.erased > 0 || !found.contradictions.is_empty(),
         "{names} have nothing in common; export the same period or run twice"
@@ -126,58 +136,83 @@ fn run_of(export: &Export) -> Option<&str> {
 fn shared_facts(lines: &Lines, run: &str, first_call: Option<Timestamp>) -> Vec<Fact> {
     let (mut facts, mut logged_calls) = (Vec::new(), BTreeSet::new());
     for (line, fields) in lines.parsed() {
-        let Some(events) = fields.get("events").and_then(Value::as_array) else {
-            let own = shared(run, &fields, &fields).filter(|_| text(&fields, "run") == run);
+        // A change has its time and its person in the same fields as an entry.
+        let entry = AuditEntry::read_lenient(&fields);
+        if fields.get(Change::EVENTS).and_then(Value::as_array).is_none() {
+            let own = shared(run, &entry, &fields).filter(|_| entry.run == run);
             facts.extend(own.map(|own| Fact::new(line, own)));
-            continue;
-        };
-        for event in events.iter().filter_map(Value::as_object) {
-            let call = event.get("call").and_then(Value::as_u64).map(|call| (text(event, "step").to_owned(), call));
+        }
+        for event in Change::event_objects(&fields) {
+            let about_call = CallEvent::read_lenient(event);
+            let call = about_call.call.map(|call| (Event::read_lenient(event).step.unwrap_or_default(), call));
             // A log lacks reads, and calls from before feature level 5. Only its rule shows that a call is no read.
-            let rule = event.get("rule").and_then(Value::as_object);
-            let is_write = rule.is_some_and(|rule| WRITING_RULES.iter().any(|name| rule.get(name).is_some()));
-            if is_write && first_call.is_some_and(|first| first <= time(&fields)) {
+            if is_writing(&about_call.rule().bound) && first_call.is_some_and(|first| first <= time(&entry)) {
                 logged_calls.extend(call.clone());
             }
             let is_optional = call.is_some_and(|call| !logged_calls.contains(&call));
-            facts.extend(shared(run, &fields, event).map(|own| Fact { is_optional, ..Fact::new(line, own) }));
+            facts.extend(shared(run, &entry, event).map(|own| Fact { is_optional, ..Fact::new(line, own) }));
         }
     }
     facts
 }
 
+fn is_writing(ToolRuleView { approval, approvals, arguments, free, calls, .. }: &ToolRuleView) -> bool {
+    approval.is_present() || approvals.is_present() || arguments.is_present() || free.is_present() || calls.is_present()
+}
+
 /// An event of a change, or an entry, with the fields that both have.
-fn shared(run: &str, line: &Object, event: &Object) -> Option<Object> {
-    let decision = event.get("record").and_then(Value::as_object).map(|record| text(record, "decision"));
-    let what = decision.unwrap_or(text(event, "what"));
-    let mut fields = Object::new();
-    fields.set("at", text(line, "at")).set("by", text(line, "by")).set("what", what).set("run", run);
-    for name in SHARED_FIELDS.into_iter().chain(["erased", "anonymous"]) {
+fn shared(run: &str, line: &AuditEntry, event: &Object) -> Option<Object> {
+    let what = match event.get(Completed::RECORD).map(Record::from_json_lenient) {
+        Some(Ok(record)) => AuditAct::parse(record.decision.as_str()?),
+        Some(Err(_)) | None => AuditAct::parse(&Event::read_lenient(event).what),
+    };
+    let what = what.filter(|what| SHARED_ACTS.contains(what))?;
+    let by = Some(line.by.clone().unwrap_or_default());
+    let mut fields =
+        AuditEntry { at: line.at.clone(), by, what: Raw::new(what), run: run.to_owned(), ..AuditEntry::default() }
+            .into_object();
+    let names = [
+        Event::STEP,
+        CallEvent::CALL,
+        CallEvent::TOOL,
+        CallEvent::KEY,
+        CallEvent::ARGUMENTS,
+        CallEvent::HASHED,
+        CallEvent::OUTCOME,
+    ];
+    for name in names.into_iter().chain([AuditEntry::ERASED, AuditEntry::ANONYMOUS]) {
         if let Some(value) = event.get(name) {
             fields.set(name, value.clone());
         }
     }
     // A record has the key only where the call begins.
-    if what != "call_begun" {
-        fields.remove("key");
+    if what != AuditAct::CallBegun {
+        fields.remove(AuditEntry::KEY);
     }
-    SHARED_ACTS.contains(&what).then_some(fields)
+    Some(fields)
 }
 
 impl Fact {
     fn new(line: u64, fields: Object) -> Self {
-        let identity = if let Some(revision) = fields.get("revision") {
+        let entry = AuditEntry::read_lenient(&fields);
+        let identity = if let Some(revision) = fields.get(Change::REVISION) {
             format!("change {revision}")
         } else {
-            let subject = ["run", "process", "step"].map(|name| text(&fields, name).to_owned());
-            let subject = subject.into_iter().chain(fields.get("tool").and(fields.get("call")).map(Value::to_string));
             // An entry of an earlier release lacks the number of a settled call.
-            let parts = if matches!(text(&fields, "what"), "call_begun" | "call_ended") { 4 } else { 3 };
-            let subject: Vec<_> = subject.take(parts).filter(|part| !part.is_empty()).collect();
-            format!("{} at {} ({})", text(&fields, "what"), text(&fields, "at"), subject.join(" "))
+            let has_number = entry.is(AuditAct::CallBegun) || entry.is(AuditAct::CallEnded);
+            let call = fields.get(AuditEntry::TOOL).and(entry.call.json()).filter(|_| has_number).map(Value::to_string);
+            let subject = [&entry.run, &entry.process, &entry.step].into_iter().chain(&call).map(String::as_str);
+            let subject: Vec<_> = subject.filter(|part| !part.is_empty()).collect();
+            format!("{} at {} ({})", entry.what.as_str().unwrap_or_default(), entry.at, subject.join(" "))
         };
-        let (at, run) = (time(&fields), text(&fields, "run").to_owned());
-        Self { line, at, identity, run, json: Value::from(fields).to_string(), is_optional: false }
+        Self {
+            line,
+            at: time(&entry),
+            identity,
+            run: entry.run,
+            json: Value::from(fields).to_string(),
+            is_optional: false,
+        }
     }
 }
 
@@ -237,28 +272,25 @@ fn changed_field(earlier: &str, later: &str) -> Option<String> {
     }
     let mut earlier = parse(earlier);
     let later = parse(later);
-    if is_set(&later, "anonymous") {
+    let AuditEntry { anonymous, erased, .. } = AuditEntry::read_lenient(&later);
+    if anonymous {
         anonymize(&mut earlier);
     }
-    if is_set(&later, "erased")
-        && let Some(Value::Object(answer)) = earlier.get_mut("answered")
-    {
-        answer.remove("note");
+    if erased && let Some(Value::Object(answer)) = earlier.get_mut(AuditEntry::ANSWERED) {
+        answer.remove(Answered::NOTE);
     }
-    let is_kept =
-        |name: &str, old: &Value| later.get(name).map_or(is_set(&later, "erased"), |new| keeps(name, old, new));
+    let is_kept = |name: &str, old: &Value| later.get(name).map_or(erased, |new| keeps(name, old, new));
     earlier.iter().find(|(name, old)| !is_kept(name, old)).map(|(name, _)| name.to_owned())
 }
 
 fn keeps(name: &str, old: &Value, new: &Value) -> bool {
     match (old, new) {
-        // The data of users gets no new fields.
-        _ if matches!(name, "arguments" | "hashed" | "inputs" | "output" | "data") => old == new,
+        _ if USER_DATA.contains(&name) => old == new,
         (Value::Object(old), Value::Object(new)) => {
             // The note of a question is not stored, and a later release can word it differently.
-            let mut stored = old.iter().filter(|(name, _)| {
-                *name != "note" || text(old, "what") != "escalated" || old.get("question").is_none()
-            });
+            let is_question =
+                || matches!(Event::read_lenient(old).kind, EventKind::Escalated(it) if it.question.is_present());
+            let mut stored = old.iter().filter(|(name, _)| *name != Escalated::NOTE || !is_question());
             stored.all(|(name, old)| new.get(name).is_some_and(|new| keeps(name, old, new)))
         }
         (Value::Array(old), Value::Array(new)) => {

@@ -2,18 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Value;
+use quorate_proto::views::{AuditEntry, RecordedRule};
+use quorate_views::Raw;
 
 use super::calls::Details;
-use super::export::{is_set, text, texts};
 use crate::record::changes_calls;
 
 pub(crate) struct Consent {
     pub(crate) requester: String,
     pub(crate) approvers: Vec<String>,
     pub(crate) is_self_approved: bool,
-    /// As it was recorded with the call. Empty if there was none.
-    pub(crate) rule: Object,
+    /// The rule stays JSON, which many calls can share.
+    rule: Raw<RecordedRule>,
     /// Only if the rule can have a threshold.
     pub(crate) arguments: Option<Value>,
     /// The pointers of the arguments that are masked.
@@ -26,71 +27,64 @@ pub(crate) struct ConsentReader {
     /// entry of a call says that itself.
     answered_by_requester: BTreeSet<[String; 2]>,
     /// Most calls share it with the call before them.
-    last_rule: Object,
+    last_rule: Raw<RecordedRule>,
+    can_have_threshold: bool,
 }
 
 impl Details for Consent {}
 
 impl Consent {
-    /// Whether the server found that a threshold lets it pass without any approval.
-    pub(crate) fn needed_no_approval(&self) -> bool {
+    /// The rule that was recorded with the call, or an empty one.
+    pub(crate) fn rule(&self) -> RecordedRule {
+        self.rule.get().unwrap_or_default()
+    }
+
+    /// Whether the server found that a threshold lets it pass without any approval. `rule` is that of the call.
+    pub(crate) fn needed_no_approval(&self, rule: &RecordedRule) -> bool {
         self.approvers.is_empty()
-            && !self.is_announced()
-            && can_have_threshold(&self.rule)
-            && self.rule.get("approvedIn").is_none()
-            && texts(&self.rule, "neededApprovals").next().is_none()
-    }
-
-    /// Whether another cluster has begun it. A restore can have lost its approvals.
-    pub(crate) fn is_announced(&self) -> bool {
-        self.rule.get("announcedAt").is_some()
-    }
-
-    /// Who has allowed it despite a limit, or despite a possible call of another cluster.
-    pub(crate) fn allowed_by(&self) -> Option<&str> {
-        self.rule.get("allowedBy")?.as_str()
+            && !rule.announced_at.is_present()
+            && can_have_threshold(rule)
+            && !rule.approved_in.is_present()
+            && rule.needed_approvals.texts().next().is_none()
     }
 }
 
-fn can_have_threshold(rule: &Object) -> bool {
-    rule.get("approval_if").is_some() || rule.get("approvals").is_some()
+fn can_have_threshold(rule: &RecordedRule) -> bool {
+    rule.bound.approval_if.is_present() || rule.bound.approvals.is_present()
 }
 
 impl ConsentReader {
     /// For each line of a file.
-    pub(crate) fn note_answer(&mut self, entry: &Object) {
-        let answered = entry.get("answered").and_then(Value::as_object);
-        if answered.is_some_and(|answer| is_set(answer, "byRequester") && changes_calls(answer)) {
-            self.answered_by_requester.insert(["run", "step"].map(|name| text(entry, name).to_owned()));
+    pub(crate) fn note_answer(&mut self, entry: &AuditEntry) {
+        if entry.answered.as_ref().is_some_and(|answer| answer.by_requester && changes_calls(answer)) {
+            self.answered_by_requester.insert([entry.run.clone(), entry.step.clone()]);
         }
     }
 
     /// For an entry that begins a call.
-    pub(crate) fn read(&mut self, entry: &Object) -> Consent {
-        let rule = entry.get("rule").and_then(Value::as_object).cloned().unwrap_or_default();
-        if rule != self.last_rule {
-            self.last_rule = rule;
+    pub(crate) fn read(&mut self, entry: &AuditEntry) -> Consent {
+        if entry.rule.json() != self.last_rule.json() {
+            self.last_rule = entry.rule.clone();
+            self.can_have_threshold = entry.rule.get().is_some_and(|rule| can_have_threshold(&rule));
         }
-        let requester = text(entry, "requester").to_owned();
-        let mut approvers: Vec<_> = texts(entry, "approvedBy").map(str::to_owned).collect();
+        let requester = entry.requester.clone().unwrap_or_default();
+        let mut approvers: Vec<_> = entry.approved_by.texts().map(str::to_owned).collect();
         // In an anonymous entry, all people have the same placeholder.
-        let has_approved = approvers.contains(&requester) && !is_set(entry, "anonymous");
-        let has_answered_at =
-            |step: &str| self.answered_by_requester.contains(&[text(entry, "run").to_owned(), step.to_owned()]);
+        let has_approved = approvers.contains(&requester) && !entry.anonymous;
+        let has_answered_at = |step: &str| self.answered_by_requester.contains(&[entry.run.clone(), step.to_owned()]);
         // Her answers in this cluster have not caused the call of another one.
-        let has_answered =
-            entry.get("announcedAt").is_none() && (has_answered_at(text(entry, "step")) || has_answered_at(""));
-        let is_named = entry.get("consents").is_some() && is_set(entry, "samePerson");
+        let has_answered = !entry.announced_at.is_present() && (has_answered_at(&entry.step) || has_answered_at(""));
+        let is_named = entry.consents.is_present() && entry.same_person == Some(true);
         if has_answered && !is_named && !approvers.contains(&requester) {
             approvers.push(requester.clone());
         }
         Consent {
             requester,
             approvers,
-            is_self_approved: is_set(entry, "samePerson") || has_approved || has_answered,
-            secrets: texts(entry, "secrets").map(str::to_owned).collect(),
+            is_self_approved: entry.same_person == Some(true) || has_approved || has_answered,
+            secrets: entry.secrets.texts().map(str::to_owned).collect(),
             rule: self.last_rule.clone(),
-            arguments: entry.get("arguments").filter(|_| can_have_threshold(&self.last_rule)).cloned(),
+            arguments: entry.arguments.json().filter(|_| self.can_have_threshold).cloned(),
         }
     }
 }

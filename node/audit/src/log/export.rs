@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::io::BufRead;
 
-use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use anyhow::{Context, anyhow};
+use quorate_proto::views::{AuditAct, AuditEntry, Change, Event, EventKind};
+use quorate_views::Lenient;
 
-use crate::record::{Content, Report, verify_each};
+use crate::record::{Content, Line, LineKind, Report, verify_each};
 use crate::unchecked::{Subject, Unchecked};
 
 /// The output of `quorate audit export` or `quorate audit log`, before it is checked.
@@ -42,25 +43,26 @@ pub struct Export {
 }
 
 impl Trust {
-    /// `visit` gets the number and the fields of each line. Use them only if the result is `Ok`.
-    pub(crate) fn read(&self, file: SignedFile<'_>, visit: &mut dyn FnMut(u64, &Object)) -> anyhow::Result<Export> {
+    /// `visit` gets each line. Use them only if the result is `Ok`.
+    pub(crate) fn read(&self, file: SignedFile<'_>, visit: &mut dyn FnMut(&Line<'_>)) -> anyhow::Result<Export> {
         let SignedFile { name, reader } = file;
         let (mut first, mut last) = (None, String::new());
         let mut erased_runs = BTreeSet::new();
         let mut restores = 0;
-        let report = verify_each(reader, self.keys.as_ref(), &mut |line, fields| {
-            if text(fields, "type") == "entry" {
-                text(fields, "at").clone_into(&mut last);
+        let report = verify_each(reader, self.keys.as_ref(), &mut |line| {
+            let entry = &line.entry;
+            if line.kind == Some(LineKind::Entry) {
+                last.clone_from(&entry.at);
                 first = first.or_else(|| Timestamp::parse(&last));
             }
-            let what = text(fields, "what");
-            if what == "erasure_requested" || is_set(fields, "erased") {
-                erased_runs.insert(text(fields, "run").to_owned());
+            if entry.is(AuditAct::ErasureRequested) || entry.erased {
+                erased_runs.insert(entry.run.clone());
             }
-            let events = fields.get("events").and_then(Value::as_array).unwrap_or_default();
-            let is_restored = events.iter().filter_map(Value::as_object).any(|event| text(event, "what") == "restored");
-            restores += usize::from(is_restored || matches!(what, "cluster_restored" | "cluster_recovered"));
-            visit(line, fields);
+            let mut events = Change::event_objects(line.fields).map(Event::read_lenient);
+            let is_restored = events.any(|event| matches!(event.kind, EventKind::Restored { .. }));
+            restores +=
+                usize::from(is_restored || entry.is(AuditAct::ClusterRestored) || entry.is(AuditAct::ClusterRecovered));
+            visit(line);
         });
         let report = report.map_err(|fault| anyhow!("{name} is not valid: {fault}"))?;
         let signed_at = Timestamp::parse(&report.signed_at).with_context(|| format!("{name} has no time"))?;
@@ -95,20 +97,6 @@ impl Export {
     }
 }
 
-pub(crate) fn text<'a>(fields: &'a Object, name: &str) -> &'a str {
-    fields.get(name).and_then(Value::as_str).unwrap_or_default()
-}
-
-/// The texts of a list, or a single text.
-pub(crate) fn texts<'a>(fields: &'a Object, name: &str) -> impl Iterator<Item = &'a str> {
-    let values = fields.get(name).map(|value| value.as_array().unwrap_or(std::slice::from_ref(value)));
-    values.unwrap_or_default().iter().filter_map(Value::as_str)
-}
-
-pub(crate) fn is_set(fields: &Object, name: &str) -> bool {
-    fields.get(name).and_then(Value::as_bool) == Some(true)
-}
-
-pub(crate) fn time(fields: &Object) -> Timestamp {
-    Timestamp::parse(text(fields, "at")).unwrap_or(Timestamp(0))
+pub(crate) fn time(entry: &AuditEntry) -> Timestamp {
+    Timestamp::parse(&entry.at).unwrap_or(Timestamp(0))
 }

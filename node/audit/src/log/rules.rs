@@ -6,17 +6,17 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Value;
 use quorate_proto::FeatureLevels;
 use quorate_proto::actions::ActionRule;
 use quorate_proto::checks::Check;
 use quorate_proto::condition::Relation;
+use quorate_proto::views::RecordedRule;
 use quorate_statemachine::shard::actions::secrets::overlaps;
 use serde::Serialize;
 
 use super::calls::{Call, Outcome};
 use super::consent::Consent;
-use super::export::{is_set, texts};
 
 pub(crate) enum Verdict {
     Followed,
@@ -50,11 +50,11 @@ pub(crate) struct RuleJudge<'a> {
 }
 
 impl<'a> RuleJudge<'a> {
-    pub(crate) fn judge(&mut self, call: &'a Call<Consent>) -> Verdict {
+    pub(crate) fn judge(&mut self, call: &'a Call<Consent>, rule: &RecordedRule) -> Verdict {
         let consent = &call.details;
         let mut summed = Vec::new();
         if let Some(arguments) = &consent.arguments {
-            let action = consent.rule.get("action").and_then(Value::as_u64);
+            let action = rule.action.get();
             let done = self.done.entry([&call.id.run, &call.id.step, &call.tool]).or_default();
             summed.push(arguments);
             summed.extend(done.iter().filter(|(other, _)| **other != action).map(|(_, arguments)| *arguments));
@@ -62,10 +62,10 @@ impl<'a> RuleJudge<'a> {
                 done.insert(action, arguments);
             }
         }
-        let approval = texts(&consent.rule, "approval").next();
+        let approval = rule.bound.approval.texts().next();
         match approval {
-            None if consent.rule.get("approvals").is_none() => Verdict::NoApprovalRule,
-            _ if call.is_action => judge_action(consent, &summed).unwrap_or_else(Verdict::Broken),
+            None if !rule.bound.approvals.is_present() => Verdict::NoApprovalRule,
+            _ if call.is_action => judge_action(consent, rule, &summed).unwrap_or_else(Verdict::Broken),
             Some(id) if consent.approvers.is_empty() => {
                 Verdict::Broken(Breach::NotApproved { approval: id.to_owned() })
             }
@@ -75,17 +75,16 @@ impl<'a> RuleJudge<'a> {
 }
 
 /// `summed` has the arguments of the call, and then those of the earlier actions. It is empty if they are erased.
-fn judge_action(consent: &Consent, summed: &[&Value]) -> Result<Verdict, Breach> {
-    let recorded = &consent.rule;
-    let given: Vec<_> = texts(recorded, "approvedIn").chain(texts(recorded, "alsoApprovedIn")).collect();
-    let needed: Vec<_> = texts(recorded, "neededApprovals").collect();
+fn judge_action(consent: &Consent, recorded: &RecordedRule, summed: &[&Value]) -> Result<Verdict, Breach> {
+    let given: Vec<_> = recorded.approved_in.texts().chain(recorded.also_approved_in.texts()).collect();
+    let needed: Vec<_> = recorded.needed_approvals.texts().collect();
     if let Some(missing) = needed.iter().find(|approval| !given.contains(approval)) {
         return Err(Breach::NotApproved { approval: (*missing).to_owned() });
     }
-    if consent.approvers.len() < needed.len() && !is_set(recorded, "same_approver") {
+    if consent.approvers.len() < needed.len() && !recorded.bound.same_approver {
         return Err(Breach::SameApprover);
     }
-    let rule = ActionRule::from_record(recorded).ok_or(Breach::UnknownRule)?;
+    let rule = ActionRule::from_record(&recorded.bound).ok_or(Breach::UnknownRule)?;
     let not_given = || rule.tiers().filter(|tier| !given.contains(&tier.approval.as_str()));
     if let Some(always) = not_given().find(|tier| !tier.has_threshold()) {
         return Err(Breach::NotApproved { approval: always.approval.clone() });
@@ -105,8 +104,8 @@ fn judge_action(consent: &Consent, summed: &[&Value]) -> Result<Verdict, Breach>
 }
 
 /// The feature level at which the server has read the arguments. Entries from before level 6 do not name it.
-fn level_of(recorded: &Object, rule: &ActionRule) -> u32 {
-    if recorded.get("level").is_some() || rule.amount.is_some() { FeatureLevels::MONEY } else { FeatureLevels::ACTIONS }
+fn level_of(recorded: &RecordedRule, rule: &ActionRule) -> u32 {
+    if recorded.level.is_present() || rule.amount.is_some() { FeatureLevels::MONEY } else { FeatureLevels::ACTIONS }
 }
 
 fn passes(rule: &ActionRule, level: u32, check: &Check, summed: &[&Value]) -> bool {

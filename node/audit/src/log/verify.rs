@@ -68,12 +68,12 @@ fn verify_file(
     let mut calls = Calls::new();
     let mut consents = ConsentReader::default();
     let mut made_by_hand = Vec::new();
-    let export = options.trust.read(file, &mut |line, fields| {
-        consents.note_answer(fields);
-        made_by_hand.extend(MadeByHand::of(fields));
-        calls.add(fields, || consents.read(fields));
+    let export = options.trust.read(file, &mut |line| {
+        consents.note_answer(&line.entry);
+        made_by_hand.extend(MadeByHand::of(&line.entry));
+        calls.add(&line.entry, || consents.read(&line.entry));
         if let Some(lines) = &mut lines {
-            lines.add(line, fields);
+            lines.add(line);
         }
     })?;
     let is_log = matches!(export.report.content, Content::Log { .. });

@@ -12,6 +12,8 @@ use quorate_proto::amount::{Amount, minor_digits};
 use quorate_proto::condition::at;
 use quorate_proto::currency::is_argument_name;
 use quorate_proto::money::AmountRule;
+use quorate_proto::views::{AuditEntry, RecordedRule};
+use quorate_views::Raw;
 
 use super::options::CallOptions;
 use crate::statement::money::Currency;
@@ -21,7 +23,7 @@ pub(super) struct AmountReader<'a> {
     /// Of the calls that name none.
     default_currency: Currency,
     /// The last recorded rule, with its amount. Most calls share it with the call before them.
-    last: Option<(Object, AmountRule)>,
+    last: Option<(Raw<RecordedRule>, AmountRule)>,
 }
 
 impl<'a> AmountReader<'a> {
@@ -30,9 +32,9 @@ impl<'a> AmountReader<'a> {
     }
 
     /// A pointer with `*` gives the sum of a list, which a bank books as one line.
-    pub(super) fn read(&mut self, entry: &Object, arguments: &Value) -> anyhow::Result<(Option<Amount>, Currency)> {
-        let recorded = entry.get("rule").and_then(Value::as_object).cloned().unwrap_or_default();
-        let known = self.last.take().filter(|(last, _)| *last == recorded);
+    pub(super) fn read(&mut self, entry: &AuditEntry, arguments: &Value) -> anyhow::Result<(Option<Amount>, Currency)> {
+        let recorded = entry.rule.clone();
+        let known = self.last.take().filter(|(last, _)| last.json() == recorded.json());
         let rule = known.map_or_else(|| choose_rule(&recorded, self.options), |(_, rule)| Ok(rule))?;
         let (_, rule) = self.last.insert((recorded, rule));
         let places = rule.places(arguments);
@@ -55,8 +57,9 @@ impl<'a> AmountReader<'a> {
     }
 }
 
-fn choose_rule(recorded: &Object, options: &CallOptions) -> anyhow::Result<AmountRule> {
-    let action = ActionRule::from_record(recorded).context("this release cannot read its rule; use a newer one")?;
+fn choose_rule(recorded: &Raw<RecordedRule>, options: &CallOptions) -> anyhow::Result<AmountRule> {
+    let action = ActionRule::from_record(&recorded.get().unwrap_or_default().bound)
+        .context("this release cannot read its rule; use a newer one")?;
     let declared: Vec<_> = action.amounts().collect();
     let pointer = match (&options.amount, &declared[..]) {
         (Some(given), _) => given,

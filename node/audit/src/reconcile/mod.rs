@@ -36,7 +36,7 @@ pub fn reconcile(log: SignedFile<'_>, mut ledger: Ledger, options: &ReconcileOpt
     ledger.check_pages()?;
     let mut calls = Calls::new();
     let mut terms = TermsReader::new(&options.calls, options.matching.currency);
-    let export = options.trust.read(log, &mut |_, entry| calls.add(entry, || terms.read(entry)))?;
+    let export = options.trust.read(log, &mut |line| calls.add(&line.entry, || terms.read(&line.entry)))?;
     let is_log = matches!(export.report.content, Content::Log { .. });
     ensure!(is_log, "{} is the record of one run; export all calls with quorate audit log", export.name);
     let tools = payments::tools(&terms.tools, &options.calls)?;

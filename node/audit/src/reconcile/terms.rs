@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::json::{Object, Value};
 use quorate_proto::amount::Amount;
 use quorate_proto::checks::values_at;
+use quorate_proto::views::{AuditAct, AuditEntry};
 use quorate_statemachine::shard::actions::secrets::MASK;
 
 use super::amounts::AmountReader;
 use super::options::CallOptions;
 use crate::log::calls::Details;
-use crate::log::export::{is_set, text};
 use crate::statement::iban::Iban;
 use crate::statement::money::Currency;
 use crate::statement::words::Texts;
@@ -91,22 +91,23 @@ impl<'a> TermsReader<'a> {
         Self { options, amounts: AmountReader::new(options, currency), tools: BTreeMap::new() }
     }
 
-    pub(super) fn read(&mut self, entry: &Object) -> Terms {
+    pub(super) fn read(&mut self, entry: &AuditEntry) -> Terms {
         let options = self.options;
-        let arguments = entry.get("arguments").unwrap_or(&Value::Null);
+        let arguments = entry.arguments.json().unwrap_or(&Value::Null);
         let money = self.amounts.read(entry, arguments);
-        let tool = self.tools.entry(text(entry, "tool").to_owned()).or_default();
+        let name = entry.tool.as_deref().unwrap_or_default();
+        let tool = self.tools.entry(name.to_owned()).or_default();
         let (amount, currency) = money.unwrap_or_else(|error| {
-            let number = entry.get("call").unwrap_or(&Value::Null);
-            let [run, step, name] = ["run", "step", "tool"].map(|field| text(entry, field));
+            let number = entry.call.json().unwrap_or(&Value::Null);
+            let AuditEntry { run, step, .. } = entry;
             tool.error.get_or_insert_with(|| format!("call {run} {step} {number} of {name}: {error}"));
             (None, Currency::Unknown)
         });
-        tool.has_amounts |= amount.is_some() || entry.get("hashed").is_some();
-        tool.has_arguments |= !is_set(entry, "erased");
+        tool.has_amounts |= amount.is_some() || entry.hashed.is_present();
+        tool.has_arguments |= !entry.erased;
         let pointers = options.references.iter().chain(&options.payee);
         tool.found_pointers.extend(pointers.filter(|pointer| values_at(arguments, pointer)[0].is_some()).cloned());
-        let is_known = |text: &&str| *text != MASK || entry.get("secrets").is_none();
+        let is_known = |text: &&str| *text != MASK || !entry.secrets.is_present();
         let payees = values(arguments, options.payee.as_slice(), &PAYEES);
         let references = values(arguments, &options.references, &REFERENCES)
             .into_iter()
@@ -119,8 +120,8 @@ impl<'a> TermsReader<'a> {
             payee: payee.map(Box::from),
             iban: payee.and_then(Iban::read).or_else(|| only_iban(arguments)),
             references: references.iter().map(String::as_str).filter(is_known).collect(),
-            is_by_hand: text(entry, "what") == "call_made_by_hand",
-            key: text(entry, "key").into(),
+            is_by_hand: entry.is(AuditAct::CallMadeByHand),
+            key: entry.key.as_deref().unwrap_or_default().into(),
             result: CallResult::Awaited { arguments: arguments.to_string().into() },
         }
     }

@@ -7,17 +7,21 @@ mod amendments;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentprocess::json::{self, Object, Value, canonical};
+use agentprocess::json::{self, Value, canonical};
 use quorate_proto::actions::{ActionRule, Reference};
 use quorate_proto::checks::Check;
 use quorate_proto::condition::{Relation, at};
 use quorate_proto::tiers::Tier;
+use quorate_proto::tools::{CallAnswer, CallOutcome};
+use quorate_proto::views::{CallEvent, EventKind, RecordedRule};
 use quorate_statemachine::shard::actions::secrets::{MASK, overlaps};
+use quorate_views::OrderedMap;
+use quorate_views::record::StepDecision;
+use quorate_views::tool_rule::ToolRuleView;
 
 use super::corrections::{is_same, masked_like};
 use super::coverage::{Coverage, Gap, Rule};
-use super::rules::{RunData, number, numbers, object, texts};
-use super::verify::string;
+use super::rules::RunData;
 
 /// Of a tool's result.
 const DEPTH_MAX: usize = 64;
@@ -31,7 +35,7 @@ pub(super) struct Actions {
     /// By the id of an approval: what its latest work item shows.
     shown: BTreeMap<String, BTreeSet<u64>>,
     /// The same for its rules, by step and tool.
-    shown_rules: BTreeMap<String, Object>,
+    shown_rules: BTreeMap<String, OrderedMap<OrderedMap<ToolRuleView>>>,
     /// By tool: the pointers of the arguments that the record masks.
     secrets: BTreeMap<String, BTreeSet<String>>,
     /// The approvals that have ever rejected.
@@ -69,61 +73,59 @@ struct Judged<'a> {
 }
 
 impl Actions {
-    /// For each event.
-    pub(super) fn add(&mut self, event: &Object) -> Result<(), String> {
-        let step = string(event, "step");
-        for pointer in texts(event, "secrets") {
-            self.secrets.entry(string(event, "tool").to_owned()).or_default().insert(pointer.to_owned());
+    /// For each event. `call` has those of its fields that a call can have.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "other events say nothing about actions")]
+    pub(super) fn add(&mut self, step: &str, kind: &EventKind, call: &CallEvent) -> Result<(), String> {
+        for pointer in &call.secrets {
+            self.secrets.entry(call.tool.clone()).or_default().insert(pointer.clone());
         }
-        match string(event, "what") {
-            "actions_amended" => return self.amend(event),
-            "action_proposed" => return self.add_proposal(event),
-            "completed" => {
+        match kind {
+            EventKind::ActionsAmended(amendment) => return self.amend(step, amendment),
+            EventKind::ActionProposed { action, made_in, .. } => return self.add_proposal(*action, call, made_in),
+            EventKind::Completed(completed) => {
                 self.fixed.retain(|(proposer, _)| proposer != step);
-                if string(&object(event, "record"), "decision") == "rejected" {
+                if completed.record.has_decision(StepDecision::Rejected) {
                     self.rejected.insert(step.to_owned());
                 }
             }
-            "actions_fixed" => {
-                let actions: Vec<_> = numbers(event, "actions").collect();
+            EventKind::ActionsFixed { actions } => {
                 if let Some(unknown) = actions.iter().find(|action| !self.all.contains_key(action)) {
                     return Err(format!("the record lacks the proposal of action {unknown}"));
                 }
-                self.fixed.push((step.to_owned(), actions));
+                self.fixed.push((step.to_owned(), actions.clone()));
             }
-            "reached" => drop(self.shown.remove(step)),
-            "calls_shown" => {
-                self.shown.insert(step.to_owned(), numbers(event, "actions").collect());
-                self.shown_rules.insert(step.to_owned(), object(event, "tools"));
+            EventKind::Reached { .. } => drop(self.shown.remove(step)),
+            EventKind::CallsShown { actions, tools, .. } => {
+                self.shown.insert(step.to_owned(), actions.iter().copied().collect());
+                self.shown_rules.insert(step.to_owned(), tools.get().unwrap_or_default());
             }
-            "call_ended" | "call_settled" => self.add_outcome(step, event),
-            "action_skipped" => {
-                let action = self.all.get_mut(&number(event, "action"));
-                action.ok_or("the record lacks the proposal of a skipped action")?.is_skipped = true;
+            EventKind::CallEnded(_) | EventKind::CallSettled(_) => self.add_outcome(step, call),
+            EventKind::ActionSkipped { action, .. } => {
+                self.all.get_mut(action).ok_or("the record lacks the proposal of a skipped action")?.is_skipped = true;
             }
             _ => {}
         }
         Ok(())
     }
 
-    fn add_proposal(&mut self, event: &Object) -> Result<(), String> {
-        if !object(event, "hashed").is_empty() {
-            return Err(format!("action {} has a hashed argument, which no approver can see", number(event, "action")));
+    fn add_proposal(&mut self, number: u64, call: &CallEvent, made_in: &str) -> Result<(), String> {
+        if !call.hashed.is_empty() {
+            return Err(format!("action {number} has a hashed argument, which no approver can see"));
         }
         let proposed = Action {
-            tool: string(event, "tool").to_owned(),
-            arguments: object(event, "arguments").into(),
-            made_in: string(event, "madeIn").to_owned(),
+            tool: call.tool.clone(),
+            arguments: call.arguments().into(),
+            made_in: made_in.to_owned(),
             is_begun: false,
             is_skipped: false,
             results: Vec::new(),
         };
-        self.add_action(number(event, "action"), proposed, event)
+        self.add_action(number, proposed, &call.secrets)
     }
 
-    fn add_action(&mut self, number: u64, proposed: Action, event: &Object) -> Result<(), String> {
+    fn add_action(&mut self, number: u64, proposed: Action, secrets: &[String]) -> Result<(), String> {
         let content = |action: &Action| {
-            (action.tool.clone(), action.made_in.clone(), canonical(&masked_like(event, &action.arguments)))
+            (action.tool.clone(), action.made_in.clone(), canonical(&masked_like(secrets, &action.arguments)))
         };
         let given = content(&proposed);
         if content(self.all.entry(number).or_insert(proposed)) == given {
@@ -133,48 +135,47 @@ impl Actions {
         }
     }
 
-    pub(super) fn add_made_by_hand(&mut self, event: &Object) -> Result<(), String> {
-        let own = number(event, "action");
+    pub(super) fn add_made_by_hand(&mut self, call: &CallEvent) -> Result<(), String> {
+        let own = call.action.unwrap_or(0);
         let action =
             self.all.get_mut(&own).ok_or("the record lacks the proposal of an action that was made by hand")?;
         if action.is_finished() {
             return Err(format!("action {own} is made by hand, although it was made or skipped before"));
         }
         action.is_begun = true;
-        action.results.push(string(event, "result").to_owned());
+        action.results.push(call.result.clone().unwrap_or_default());
         Ok(())
     }
 
     /// For a call that another cluster has announced. An error continues "STEP calls TOOL".
-    pub(super) fn add_announced(&mut self, event: &Object, run: &RunData) -> Result<(), String> {
-        let Some(own) = event.get("action").and_then(Value::as_u64) else { return Ok(()) };
-        let given = Value::from(object(event, "arguments"));
+    pub(super) fn add_announced(&mut self, step: &str, call: &CallEvent, run: &RunData) -> Result<(), String> {
+        let Some(own) = call.action else { return Ok(()) };
+        let given = Value::from(call.arguments());
         // A reference to a lost result stays as it was proposed.
         let is_proposed = |action: &Action| {
-            let proposed = masked_like(event, &action.arguments);
-            action.tool == string(event, "tool") && (proposed == given || self.is_equal(&proposed, &given))
+            let proposed = masked_like(&call.secrets, &action.arguments);
+            action.tool == call.tool && (proposed == given || self.is_equal(&proposed, &given))
         };
         if !self.all.get(&own).is_some_and(is_proposed) {
             return Err(format!("as action {own}, but another call was proposed"));
         }
-        let rule = object(event, "rule");
-        for approval in texts(&rule, "alsoApprovedIn").chain(rule.get("approvedIn").and_then(Value::as_str)) {
+        for approval in &call.rule().approvals_given() {
             if run.approver(approval).is_none() || !self.shown.get(approval).is_some_and(|shown| shown.contains(&own)) {
                 return Err(format!("as action {own}, which the approval {approval} has not shown and approved"));
             }
         }
-        self.calls.insert((string(event, "step").to_owned(), number(event, "call")), own);
+        self.calls.insert((step.to_owned(), call.number()), own);
         self.all.entry(own).and_modify(|action| action.is_begun = true);
         Ok(())
     }
 
-    fn add_outcome(&mut self, step: &str, event: &Object) {
-        let action = self.calls.get(&(step.to_owned(), number(event, "call")));
+    fn add_outcome(&mut self, step: &str, call: &CallEvent) {
+        let action = self.calls.get(&(step.to_owned(), call.number()));
         let Some(action) = action.and_then(|action| self.all.get_mut(action)) else { return };
-        match (string(event, "outcome"), string(event, "answer")) {
-            ("done", _) => action.results.push(string(event, "result").to_owned()),
-            (_, "happened") => action.results.push(string(event, "note").to_owned()),
-            (_, "skip") => action.is_skipped = true,
+        match (call.outcome.get(), call.answer.get()) {
+            (Some(CallOutcome::Done), _) => action.results.push(call.result.clone().unwrap_or_default()),
+            (_, Some(CallAnswer::Happened)) => action.results.push(call.note.clone().unwrap_or_default()),
+            (_, Some(CallAnswer::Skip)) => action.is_skipped = true,
             _ => {}
         }
     }
@@ -190,15 +191,16 @@ impl Actions {
     /// For each call. `is_repeat`: an earlier call of its action may have had an effect. An error continues "STEP calls TOOL".
     pub(super) fn begin(
         &mut self,
-        event: &Object,
+        step: &str,
+        call: &CallEvent,
         is_repeat: bool,
         run: &RunData,
         coverage: &mut Coverage,
     ) -> Result<(), String> {
-        let (step, rule) = (string(event, "step"), object(event, "rule"));
+        let rule = call.rule();
         let queue = self.queue(step, run);
-        let Some(own) = event.get("action").and_then(Value::as_u64) else {
-            let is_free = queue.is_empty() && rule.get("proposed_in").is_none();
+        let Some(own) = call.action else {
+            let is_free = queue.is_empty() && !rule.bound.proposed_in.is_present();
             return if is_free { Ok(()) } else { Err("without a proposal".to_owned()) };
         };
         let broken = |how: &str| Err(format!("as action {own}, {how}"));
@@ -206,8 +208,8 @@ impl Actions {
             return broken("which is no fixed proposal for that step");
         };
         let action = &self.all[&own];
-        let is_equal = self.is_equal(&masked_like(event, &action.arguments), &object(event, "arguments").into());
-        if action.tool != string(event, "tool") || !is_equal || !object(event, "hashed").is_empty() {
+        let is_equal = self.is_equal(&masked_like(&call.secrets, &action.arguments), &call.arguments().into());
+        if action.tool != call.tool || !is_equal || !call.hashed.is_empty() {
             return broken("but another call was proposed");
         }
         if action.is_finished() || is_repeat {
@@ -218,10 +220,10 @@ impl Actions {
         }
         coverage.count(Rule::Proposal);
         self.check_rule(own, &queue, &rule, run, coverage).or_else(|how| broken(&how))?;
-        if rule.get("limits").is_some() {
+        if rule.bound.limits.is_present() {
             coverage.add_gap(Gap::Limits, format!("{step} calls {}", action.tool));
         }
-        self.calls.insert((step.to_owned(), number(event, "call")), own);
+        self.calls.insert((step.to_owned(), call.number()), own);
         self.all.entry(own).and_modify(|action| action.is_begun = true);
         Ok(())
     }
@@ -239,14 +241,14 @@ impl Actions {
         &self,
         own: u64,
         queue: &[u64],
-        rule: &Object,
+        rule: &RecordedRule,
         run: &RunData,
         coverage: &mut Coverage,
     ) -> Result<(), String> {
         let judged =
             self.judged(&self.all[&own], queue, rule).ok_or("whose rule this release cannot read; use a newer one")?;
-        if rule.get("calls").is_some() {
-            if judged.summed.len() as u64 > number(rule, "calls") {
+        if rule.bound.calls.is_present() {
+            if judged.summed.len() as u64 > rule.bound.calls.get().unwrap_or(0) {
                 return Err(format!("although the run has {} such actions", judged.summed.len()));
             }
             coverage.count(Rule::CallCount);
@@ -258,7 +260,8 @@ impl Actions {
             }
             coverage.count(Rule::Require);
         }
-        let claimed: Vec<_> = texts(rule, "alsoApprovedIn").chain([string(rule, "approvedIn")]).collect();
+        let mut claimed = rule.also_approved_in.get().unwrap_or_default();
+        claimed.push(rule.approved_in.get().unwrap_or_default());
         let mut approvers = BTreeSet::new();
         for tier in judged.rule.tiers() {
             let approval = tier.approval.as_str();
@@ -272,7 +275,7 @@ impl Actions {
                     ));
                 }
                 coverage.count(Rule::Shown);
-            } else if is_needed() || claimed.contains(&approval) {
+            } else if is_needed() || claimed.contains(&tier.approval) {
                 return Err(format!("which the approval {approval} has not shown and approved"));
             } else {
                 coverage.count(Rule::Threshold);
@@ -281,11 +284,11 @@ impl Actions {
         Ok(())
     }
 
-    fn judged(&self, own: &Action, queue: &[u64], rule: &Object) -> Option<Judged<'_>> {
+    fn judged(&self, own: &Action, queue: &[u64], rule: &RecordedRule) -> Option<Judged<'_>> {
         let queue: BTreeSet<_> = queue.iter().collect();
-        let level = u32::try_from(number(rule, "level")).ok()?;
+        let level = u32::try_from(rule.level.get().unwrap_or(0)).ok()?;
         let mut judged = Judged {
-            rule: ActionRule::from_record(rule)?,
+            rule: ActionRule::from_record(&rule.bound)?,
             level,
             queued: Vec::new(),
             summed: Vec::new(),

@@ -2,12 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Value;
 use quorate_proto::actions::Reference;
+use quorate_proto::views::{Amendment, AuditAct, AuditEntry};
 
 use super::corrections::{self, is_same, masked_like};
-use super::rules::{number, numbers, object, texts};
-use super::verify::string;
 
 /// By run id.
 #[derive(Default)]
@@ -26,36 +25,39 @@ struct Run {
 }
 
 impl AmendedRuns {
-    pub(super) fn add(&mut self, entry: &Object) -> Result<(), String> {
-        let id = string(entry, "run");
+    pub(super) fn add(&mut self, entry: &AuditEntry) -> Result<(), String> {
+        let id = entry.run.as_str();
         let broken = |how| format!("run {id} breaks a rule of its actions: {how}");
-        let amended = object(entry, "amended");
-        if !amended.is_empty() {
-            self.0.entry(id.to_owned()).or_default().amend(&amended).map_err(broken)?;
+        if let Some(amended) = &entry.amended {
+            self.0.entry(id.to_owned()).or_default().amend(amended).map_err(broken)?;
         }
         let Some(run) = self.0.get_mut(id) else { return Ok(()) };
-        match string(entry, "what") {
+        match entry.what.get() {
             // After a rework, the agent can propose the same actions again. Only the record of the run shows that.
-            "rejected" => drop(self.0.remove(id)),
-            "call_begun" if entry.get("announcedAt").is_none() => run.check_call(entry).map_err(broken)?,
-            "approved" => run.approve(string(entry, "step")),
-            _ => {}
+            Some(AuditAct::Rejected) => drop(self.0.remove(id)),
+            Some(AuditAct::CallBegun) if !entry.announced_at.is_present() => run.check_call(entry).map_err(broken)?,
+            Some(AuditAct::Approved) => run.approve(&entry.step),
+            Some(_) | None => {}
         }
         Ok(())
     }
 }
 
 impl Run {
-    fn amend(&mut self, amended: &Object) -> Result<(), String> {
-        let correction = object(amended, "correction");
+    fn amend(&mut self, amended: &Amendment) -> Result<(), String> {
+        let correction = amended.correction.clone().unwrap_or_default();
         let replacements = corrections::replacements(amended);
-        self.dropped.extend(numbers(amended, "leftOut").chain(replacements.keys().copied()));
-        self.voided.extend(texts(amended, "voided").map(str::to_owned));
+        self.dropped.extend(amended.left_out.iter().chain(replacements.keys()));
+        self.voided.extend(amended.voided.iter().flatten().cloned());
         for (old, new) in replacements {
             let mut arguments = self.corrected.remove(&old);
-            if old == number(&correction, "action") {
-                let before = arguments.unwrap_or_else(|| object(&correction, "arguments").into());
-                arguments = Some(corrections::apply(&correction, &correction, &before)?);
+            if old == correction.action {
+                let before = arguments.unwrap_or_else(|| correction.arguments.clone().unwrap_or_default().into());
+                arguments = Some(corrections::apply(
+                    &correction,
+                    correction.correctable.as_deref().unwrap_or_default(),
+                    &before,
+                )?);
             }
             self.corrected.extend(arguments.map(|arguments| (new, arguments)));
             self.dropped.remove(&new);
@@ -71,22 +73,22 @@ impl Run {
         }
     }
 
-    fn check_call(&self, entry: &Object) -> Result<(), String> {
-        let Some(action) = entry.get("action").and_then(Value::as_u64) else { return Ok(()) };
-        let rule = object(entry, "rule");
+    fn check_call(&self, entry: &AuditEntry) -> Result<(), String> {
+        let Some(action) = entry.action.get() else { return Ok(()) };
+        let rule = entry.rule.get().unwrap_or_default();
         // Another step can have proposed the same call again.
-        let has_one_proposer = texts(&rule, "proposed_in").nth(1).is_none();
+        let has_one_proposer = rule.bound.proposed_in.texts().nth(1).is_none();
         if self.dropped.contains(&action) && has_one_proposer {
             return Err(format!("action {action} is made, although it was left out or replaced"));
         }
         // The log has only the start of each result, so a reference can stand for any value.
         let is_reference = |proposed: &Value, _: &Value| Reference::of(proposed).map(|_| true);
-        if let Some((expected, given)) = self.corrected.get(&action).zip(entry.get("arguments"))
-            && !is_same(&masked_like(entry, expected), given, &is_reference)
+        if let Some((expected, given)) = self.corrected.get(&action).zip(entry.arguments.json())
+            && !is_same(&masked_like(&entry.secrets.get().unwrap_or_default(), expected), given, &is_reference)
         {
             return Err(format!("action {action} is made with other arguments than its correction gives"));
         }
-        for approval in texts(&rule, "alsoApprovedIn").chain(rule.get("approvedIn").and_then(Value::as_str)) {
+        for approval in &rule.approvals_given() {
             let is_older = self.approvals.get(&action).is_some_and(|given| !given.contains(approval));
             if is_older || self.voided.contains(approval) {
                 return Err(format!("action {action} is made with the approval {approval}, which is void"));

@@ -3,10 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use agentprocess::json::Object;
-
-use super::rules::{is_set, number, object, texts};
-use super::verify::string;
+use quorate_proto::question::{Answer, QuestionKind};
+use quorate_proto::views::{AnswerRules, Answered, CallEvent};
 
 #[derive(Default)]
 pub(super) struct Answers {
@@ -15,40 +13,58 @@ pub(super) struct Answers {
 }
 
 /// Whether the answer can cause a call, or ends a step with other calls than the approved ones.
-pub fn changes_calls(event: &Object) -> bool {
-    let is_retry = |kind: &str| matches!(kind, "escalated_actions" | "impossible_action" | "missing_result");
-    match string(event, "answer") {
-        "failed" | "happened" | "reassigned" => false,
-        "returned" if is_set(event, "waivesNoLimit") => texts(event, "question").any(|kind| kind != "limit"),
-        "returned" | "returned_with_others" => !texts(event, "question").all(is_retry),
-        _ => true,
+pub fn changes_calls(answered: &Answered) -> bool {
+    let is_retry = |kind| {
+        matches!(
+            kind,
+            Some(QuestionKind::EscalatedActions | QuestionKind::ImpossibleAction | QuestionKind::MissingResult)
+        )
+    };
+    match answered.answer.get() {
+        Some(Answer::Fail | Answer::Happened | Answer::Reassign) => false,
+        Some(Answer::Return) if answered.waives_no_limit => {
+            kinds(answered).any(|kind| kind != Some(QuestionKind::Limit))
+        }
+        Some(Answer::Return | Answer::ReturnSeveral) => !kinds(answered).all(is_retry),
+        Some(_) | None => true,
     }
+}
+
+/// `None` stands for a kind that this release does not know.
+fn kinds(answered: &Answered) -> impl Iterator<Item = Option<QuestionKind>> {
+    answered.question.get().into_iter().flatten().map(|name| QuestionKind::parse(&name))
 }
 
 impl Answers {
     /// For each `answered`. An error continues "PERSON answers at STEP".
-    pub(super) fn add(&mut self, by: &str, requester: &str, event: &Object) -> Result<(), &'static str> {
-        let (rules, answer) = (object(event, "rules"), string(event, "answer"));
-        let is_requester = by == requester || is_set(event, "byRequester");
-        if is_set(&rules, "protected") && is_requester && (changes_calls(event) || answer == "happened") {
+    pub(super) fn add(
+        &mut self,
+        step: &str,
+        by: &str,
+        requester: &str,
+        answered: &Answered,
+    ) -> Result<(), &'static str> {
+        let AnswerRules { protected, second_person, .. } = answered.rules.get().unwrap_or_default();
+        let answer = answered.answer.get();
+        let is_requester = by == requester || answered.by_requester;
+        if protected && is_requester && (changes_calls(answered) || answer == Some(Answer::Happened)) {
             return Err("and has requested this run of a protected process");
         }
-        if answer == "returned_with_others" && changes_calls(event) {
+        if answer == Some(Answer::ReturnSeveral) && changes_calls(answered) {
             return Err("together with other runs, without seeing the question");
         }
         // These leave the question open, so the first of two people still counts.
-        if matches!(answer, "confirmed" | "reassigned") {
+        if matches!(answer, Some(Answer::Confirm | Answer::Reassign)) {
             return Ok(());
         }
-        let asks = |wanted: &str| texts(event, "question").any(|kind| kind == wanted);
-        let passes_limit = asks("limit") && answer == "returned" && !is_set(event, "waivesNoLimit");
-        let repeats_effect = asks("done_call") && matches!(answer, "again" | "freed");
-        let needs_two = (is_set(&rules, "protected") && (passes_limit || repeats_effect))
-            || (is_set(&rules, "secondPerson") && repeats_effect);
-        let (step, call) = (string(event, "step").to_owned(), number(event, "call"));
-        if is_set(event, "needsSecondPerson") {
-            self.first_people.insert((step, call), by.to_owned());
-        } else if self.first_people.remove(&(step, call)).is_none_or(|first| first == by) && needs_two {
+        let asks = |wanted| kinds(answered).any(|kind| kind == Some(wanted));
+        let passes_limit = asks(QuestionKind::Limit) && answer == Some(Answer::Return) && !answered.waives_no_limit;
+        let repeats_effect = asks(QuestionKind::DoneCall) && matches!(answer, Some(Answer::Again | Answer::Free));
+        let needs_two = (protected && (passes_limit || repeats_effect)) || (second_person && repeats_effect);
+        let call = (step.to_owned(), answered.call.unwrap_or(0));
+        if answered.needs_second_person {
+            self.first_people.insert(call, by.to_owned());
+        } else if self.first_people.remove(&call).is_none_or(|first| first == by) && needs_two {
             return Err("alone, although that needs two people");
         }
         Ok(())
@@ -60,9 +76,9 @@ impl Answers {
     }
 
     /// For each `call_settled`. A record of 0.4.0 has the first of two people only there.
-    pub(super) fn add_settlement(&mut self, by: &str, event: &Object) {
-        if is_set(event, "needsSecondPerson") {
-            self.first_people.insert((string(event, "step").to_owned(), number(event, "call")), by.to_owned());
+    pub(super) fn add_settlement(&mut self, step: &str, by: &str, call: &CallEvent) {
+        if call.needs_second_person() {
+            self.first_people.insert((step.to_owned(), call.number()), by.to_owned());
         }
     }
 }

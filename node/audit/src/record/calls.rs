@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentprocess::json::{Object, Value};
-
-use super::verify::string;
+use quorate_proto::tools::{CallAnswer, CallOutcome};
+use quorate_proto::views::{CallEvent, EventKind};
 
 /// By their numbers.
 #[derive(Default)]
@@ -29,30 +28,35 @@ enum Standing {
 }
 
 impl StepCalls {
-    pub(super) fn begin(&mut self, number: u64, event: &Object, is_repeatable: bool) {
-        let [tool, key] = ["tool", "key"].map(|name| string(event, name).to_owned());
-        let action = event.get("action").and_then(Value::as_u64);
-        self.0.insert(number, Call { action, tool, key, is_repeatable, is_done: false, standing: Standing::Counts });
+    pub(super) fn begin(&mut self, begun: &CallEvent, is_repeatable: bool) {
+        let (tool, key) = (begun.tool.clone(), begun.key.clone());
+        let call = Call { action: begun.action, tool, key, is_repeatable, is_done: false, standing: Standing::Counts };
+        self.0.insert(begun.number(), call);
     }
 
     /// For a later event about a call. Returns whether that call has begun.
-    pub(super) fn update(&mut self, number: u64, event: &Object) -> bool {
+    pub(super) fn update(&mut self, kind: &EventKind, event: &CallEvent) -> bool {
+        let number = event.number();
         let Some(call) = self.0.get_mut(&number) else { return false };
-        match (string(event, "what"), string(event, "outcome"), string(event, "answer")) {
-            ("call_ended", "not_made", _) if !call.is_done => call.standing = Standing::Void,
-            ("call_ended", "done", _) => {
+        match (kind, event.outcome.get(), event.answer.get()) {
+            (EventKind::CallEnded(_), Some(CallOutcome::NotMade), _) if !call.is_done => call.standing = Standing::Void,
+            (EventKind::CallEnded(_), Some(CallOutcome::Done), _) => {
                 call.is_done = true;
                 if call.standing == Standing::Denied {
                     call.standing = Standing::Counts;
                 }
             }
-            ("call_settled", _, "happened") | ("call_made_by_hand", ..) => {
+            (EventKind::CallSettled(_), _, Some(CallAnswer::Happened)) | (EventKind::CallMadeByHand(_), ..) => {
                 call.is_done = true;
                 call.standing = Standing::Counts;
             }
-            ("call_settled", ..) if event.get("needsSecondPerson") == Some(&true.into()) => {}
-            ("call_settled", _, "not_happened" | "skip") => self.free(number, Standing::Denied),
-            ("call_settled", _, "again") | ("call_freed", ..) => self.free(number, Standing::Void),
+            (EventKind::CallSettled(_), ..) if event.needs_second_person() => {}
+            (EventKind::CallSettled(_), _, Some(CallAnswer::NotHappened | CallAnswer::Skip)) => {
+                self.free(number, Standing::Denied);
+            }
+            (EventKind::CallSettled(_), _, Some(CallAnswer::Again)) | (EventKind::CallFreed(_), ..) => {
+                self.free(number, Standing::Void);
+            }
             _ => {}
         }
         true

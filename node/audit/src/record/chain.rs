@@ -5,7 +5,11 @@ use agentprocess::json::{Object, Value};
 use sha2::{Digest, Sha256};
 
 use super::key::AuditKey;
+use super::lines::{LineKind, SignatureLine};
 
+/// The keys of the first two fields of each line.
+pub(crate) const PREVIOUS: &str = "prev";
+pub(super) const KIND: &str = "type";
 /// Separates the signed part of a signature line from its signature.
 pub(super) const SIGNATURE: &str = r#","signature":""#;
 
@@ -41,8 +45,8 @@ impl Chain {
 
     /// Makes a line that signs all lines before it, and its own fields.
     pub fn sign(&mut self, key: &AuditKey, mut fields: Object) -> Vec<u8> {
-        fields.set("key", key.public());
-        let mut line = self.text("signature", fields);
+        fields.set(SignatureLine::KEY, key.public());
+        let mut line = self.text(LineKind::Signature.as_str(), fields);
         // The closing brace.
         line.pop();
         let signature = hex(&key.sign(line.as_bytes()));
@@ -55,7 +59,7 @@ impl Chain {
 
     fn text(&self, kind: &str, fields: Object) -> String {
         let mut line = Object::new();
-        line.set("prev", hex(&self.previous)).set("type", kind);
+        line.set(PREVIOUS, hex(&self.previous)).set(KIND, kind);
         for (name, value) in fields {
             line.set(name, value);
         }

@@ -2,33 +2,31 @@
 
 use std::collections::BTreeMap;
 
-use agentprocess::json::{Object, Value, canonical};
+use agentprocess::json::{Value, canonical};
 use quorate_proto::actions::{REFERENCE, Reference};
 use quorate_proto::checks::places;
 use quorate_proto::condition::{at, at_mut};
+use quorate_proto::views::{Amendment, Correction};
 use quorate_statemachine::shard::actions::secrets::MASK;
 
-use super::rules::{number, texts};
-use super::verify::{list, string};
-
 /// The number of each action that an amendment replaces, with that of its replacement.
-pub(super) fn replacements(amendment: &Object) -> BTreeMap<u64, u64> {
-    list(amendment, "replaced").map(|pair| (number(pair, "action"), number(pair, "by"))).collect()
+pub(super) fn replacements(amendment: &Amendment) -> BTreeMap<u64, u64> {
+    amendment.replaced.iter().map(|pair| (pair.action, pair.by)).collect()
 }
 
-/// Returns the arguments after the correction. `rule` has the list `correctable`.
-pub(super) fn apply(correction: &Object, rule: &Object, arguments: &Value) -> Result<Value, String> {
-    let pointer = string(correction, "pointer");
-    let broken = |how: &str| format!("{pointer} of action {} is corrected, {how}", number(correction, "action"));
-    if !texts(rule, "correctable").flat_map(|pattern| places(arguments, pattern)).any(|place| place == pointer) {
+/// Returns the arguments after the correction.
+pub(super) fn apply(correction: &Correction, correctable: &[String], arguments: &Value) -> Result<Value, String> {
+    let pointer = correction.pointer.as_str();
+    let broken = |how: &str| format!("{pointer} of action {} is corrected, {how}", correction.action);
+    if !correctable.iter().flat_map(|pattern| places(arguments, pattern)).any(|place| place == pointer) {
         return Err(broken("but its rule does not allow that"));
     }
-    if correction.get("from").map(canonical) != at(arguments, pointer).map(canonical) {
+    if correction.from.json().map(canonical) != at(arguments, pointer).map(canonical) {
         return Err(broken("but another value was proposed"));
     }
     let mut corrected = arguments.clone();
     let (place, value) =
-        at_mut(&mut corrected, pointer).zip(correction.get("to")).ok_or_else(|| broken("to nothing"))?;
+        at_mut(&mut corrected, pointer).zip(correction.to.json()).ok_or_else(|| broken("to nothing"))?;
     place.clone_from(value);
     Ok(corrected)
 }
@@ -64,9 +62,9 @@ pub(super) fn is_same(proposed: &Value, given: &Value, special: &dyn Fn(&Value, 
 }
 
 /// Masks the secrets of a later event in earlier arguments. The bindings can have marked them in between.
-pub(super) fn masked_like(event: &Object, arguments: &Value) -> Value {
+pub(super) fn masked_like(secrets: &[String], arguments: &Value) -> Value {
     let mut masked = arguments.clone();
-    for pointer in texts(event, "secrets") {
+    for pointer in secrets {
         if let Some(place) = at_mut(&mut masked, pointer) {
             *place = MASK.into();
         }

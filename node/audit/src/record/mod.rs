@@ -11,11 +11,16 @@ mod chain;
 mod corrections;
 mod coverage;
 mod key;
+mod lines;
 mod rules;
 mod verify;
 
 pub(crate) use answers::changes_calls;
 pub use chain::Chain;
+pub(crate) use chain::PREVIOUS;
 pub use coverage::{Coverage, Gap, Rule};
 pub use key::{AuditKey, pem, read_public_keys};
-pub use verify::{Content, Fault, Report, verify, verify_each};
+pub(crate) use lines::Line;
+pub use lines::{DataLine, FileLine, LineKind, RunLine, SignatureLine, VersionLine};
+pub(crate) use verify::verify_each;
+pub use verify::{Content, Fault, Report, verify};

@@ -8,14 +8,17 @@ use agentprocess::{hex, same_person};
 use quorate_proto::condition::split_need_path;
 use quorate_proto::condition::split_path;
 use quorate_proto::controls::Need;
+use quorate_proto::views::{Answered, CallEvent, Event, EventKind, FourEyesRule, HeldRule};
 use quorate_statemachine::shard::actions::secrets::{child, overlaps};
+use quorate_views::Lenient;
+use quorate_views::record::{Record, StepDecision};
+use quorate_views::tool_rule::ToolRuleView;
 use sha2::{Digest, Sha256};
 
 use super::actions::Actions;
 use super::answers::{Answers, changes_calls};
 use super::calls::StepCalls;
 use super::coverage::{Coverage, Gap, Rule};
-use super::verify::{list, string};
 
 /// The run after the events so far.
 #[derive(Default)]
@@ -38,110 +41,114 @@ pub(super) struct RuleChecker {
 pub(super) struct RunData {
     inputs: Object,
     /// The current record of each step.
-    records: BTreeMap<String, Object>,
+    records: BTreeMap<String, Record>,
 }
 
 impl RuleChecker {
     /// `by` has made the change that has this event.
-    pub(super) fn add(&mut self, by: &str, event: &Object) -> Result<(), String> {
-        let step = string(event, "step");
-        self.actions.add(event)?;
-        for pointer in texts(event, "secrets") {
-            self.coverage.add_gap(Gap::Secret, format!("{pointer} of {}", string(event, "tool")));
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no rule is about other events")]
+    pub(super) fn add(&mut self, by: &str, fields: &Object) -> Result<(), String> {
+        let Event { step, kind, .. } = Event::read_lenient(fields);
+        let step = step.as_deref().unwrap_or_default();
+        // An event of a newer release can have secrets, too.
+        let call = CallEvent::read_lenient(fields);
+        self.actions.add(step, &kind, &call)?;
+        for pointer in &call.secrets {
+            self.coverage.add_gap(Gap::Secret, format!("{pointer} of {}", call.tool));
         }
-        match string(event, "what") {
-            "actions_amended" => self.coverage.count(Rule::Amendment),
-            "started" => {
+        match kind {
+            EventKind::ActionsAmended(_) => self.coverage.count(Rule::Amendment),
+            EventKind::Started(started) => {
                 by.clone_into(&mut self.requester);
-                self.run.inputs = object(event, "inputs");
+                self.run.inputs = started.inputs;
             }
-            "reached" | "blocked" | "work_item_opened" => drop(self.run.records.remove(step)),
-            "rewound" => self.run.records.retain(|step, _| !texts(event, "steps").any(|rewound| rewound == step)),
-            "completed" => {
-                let record = object(event, "record");
+            EventKind::Reached { .. } | EventKind::Blocked { .. } | EventKind::WorkItemOpened { .. } => {
+                self.run.records.remove(step);
+            }
+            EventKind::Rewound { steps } => self.run.records.retain(|step, _| !steps.contains(step)),
+            EventKind::Completed(completed) => {
                 let has_four_eyes = self.four_eyes_step.take_if(|held| held == step).is_some();
-                if string(&record, "decision") == "approved" && !has_four_eyes {
+                if completed.record.has_decision(StepDecision::Approved) && !has_four_eyes {
                     self.coverage.add_gap(Gap::NoFourEyes, step.to_owned());
                 }
-                self.workers.insert((step.to_owned(), string(&record, "by").to_owned()));
-                self.run.records.insert(step.to_owned(), record);
+                self.workers.insert((step.to_owned(), completed.record.by.clone()));
+                self.run.records.insert(step.to_owned(), completed.record);
             }
-            "rule_held" => {
-                let rule = object(event, "rule");
-                self.check_gate(step, &rule)?;
-                // A decision without such a rule has an empty one.
-                if !object(&rule, "fourEyes").is_empty() {
-                    if self.is_excluded(by, &object(&rule, "fourEyes"), string(&rule, "address")) {
-                        return Err(format!(
-                            "the run breaks a four-eyes rule: {by} is excluded from {step}, and decides it"
-                        ));
-                    }
-                    self.coverage.count(Rule::FourEyes);
-                    self.four_eyes_step = Some(step.to_owned());
-                }
-            }
-            "escalated" => {
-                let first = string(event, "firstPerson");
+            EventKind::RuleHeld { rule } => return self.check_held_rule(step, by, &rule.get().unwrap_or_default()),
+            EventKind::Escalated(escalated) => {
+                let first = escalated.first_person.as_deref().unwrap_or_default();
                 if self.run.records.keys().any(|approval| self.run.approver(approval) == Some(first)) {
                     self.answers.add_approver(step, first);
                 }
             }
-            "call_begun" if event.get("announcedAt").is_some() => return self.check_announced(step, event),
-            "call_begun" => return self.check_call(step, event),
-            "call_made_by_hand" => return self.check_made_by_hand(step, by, event),
-            "answered" => return self.check_answer(step, by, event),
-            "call_ended" | "call_freed" | "call_settled" | "call_repeated" => {
-                self.answers.add_settlement(by, event);
-                let number = number(event, "call");
-                let has_begun = self.calls.get_mut(step).is_some_and(|calls| calls.update(number, event));
-                return if has_begun {
-                    Ok(())
-                } else {
-                    Err(format!("the record lacks the start of call {number} of {step}"))
-                };
+            EventKind::CallBegun(_) if call.announced_at.is_present() => return self.check_announced(step, &call),
+            EventKind::CallBegun(_) => return self.check_call(step, &call),
+            EventKind::CallMadeByHand(_) => return self.check_made_by_hand(step, by, &kind, &call),
+            EventKind::Answered(answered) => return self.check_answer(step, by, &answered),
+            EventKind::CallEnded(_)
+            | EventKind::CallFreed(_)
+            | EventKind::CallSettled(_)
+            | EventKind::CallRepeated(_) => {
+                self.answers.add_settlement(step, by, &call);
+                if !self.calls.get_mut(step).is_some_and(|calls| calls.update(&kind, &call)) {
+                    return Err(format!("the record lacks the start of call {} of {step}", call.number()));
+                }
             }
             _ => {}
         }
         Ok(())
     }
 
-    fn check_call(&mut self, step: &str, event: &Object) -> Result<(), String> {
-        let (tool, rule) = (string(event, "tool"), object(event, "rule"));
+    fn check_held_rule(&mut self, step: &str, by: &str, rule: &HeldRule) -> Result<(), String> {
+        self.check_gate(step, rule.gate.as_deref().unwrap_or_default())?;
+        // A decision without a four-eyes rule has an empty one.
+        if rule.four_eyes.json().and_then(Value::as_object).is_none_or(Object::is_empty) {
+            return Ok(());
+        }
+        if self.is_excluded(by, &rule.four_eyes.get().unwrap_or_default(), rule.address.as_str()) {
+            return Err(format!("the run breaks a four-eyes rule: {by} is excluded from {step}, and decides it"));
+        }
+        self.coverage.count(Rule::FourEyes);
+        self.four_eyes_step = Some(step.to_owned());
+        Ok(())
+    }
+
+    fn check_call(&mut self, step: &str, call: &CallEvent) -> Result<(), String> {
+        let (tool, recorded) = (&call.tool, call.rule());
+        let rule = &recorded.bound;
         let calls = self.calls.entry(step.to_owned()).or_default();
-        let is_repeatable = rule.get("repeatable").is_some() || rule.get("writes") == Some(&false.into());
-        let action = event.get("action").and_then(Value::as_u64);
-        let is_repeat = action.is_some_and(|action| calls.forbid_repeat(action, is_repeatable));
-        calls.begin(number(event, "call"), event, is_repeatable);
-        let checked = self.actions.begin(event, is_repeat, &self.run, &mut self.coverage);
+        let is_repeatable = rule.repeatable.is_present() || rule.writes == Some(false);
+        let is_repeat = call.action.is_some_and(|action| calls.forbid_repeat(action, is_repeatable));
+        calls.begin(call, is_repeatable);
+        let checked = self.actions.begin(step, call, is_repeat, &self.run, &mut self.coverage);
         checked.map_err(|how| format!("the run breaks a rule of its actions: {step} calls {tool} {how}"))?;
         let place = format!("{step} calls {tool}");
-        let people: Vec<_> =
-            texts(&rule, "alsoAllowedBy").chain(rule.get("allowedBy").and_then(Value::as_str)).collect();
+        let people: Vec<_> = recorded.overriders().collect();
         if !people.is_empty() {
             self.coverage.add_gap(Gap::Allowed, format!("{place}, allowed by {}", people.join(" and ")));
         }
-        if action.is_some() {
+        if call.action.is_some() {
             return Ok(());
         }
-        if event.get("rule").is_none() {
+        if !call.rule.is_present() {
             self.coverage.add_gap(Gap::NoRule, place);
             return Ok(());
         }
         let count = calls.count(tool);
         let broken = |how: String| format!("the run breaks the limits of a tool: {place} {how}");
-        let approvals: Vec<_> = texts(&rule, "approval").chain(rule.get("approval").and_then(Value::as_str)).collect();
+        let approvals: Vec<_> = rule.approval.texts().collect();
         if let Some(missing) = approvals.iter().find(|approval| self.run.approver(approval).is_none()) {
             return Err(broken(format!("without the approval {missing}")));
         }
         if !approvals.is_empty() {
             self.coverage.count(Rule::Approval);
         }
-        let free = self.check_arguments(event, &rule).map_err(broken)?;
+        let free = self.check_arguments(call, rule).map_err(broken)?;
         if !free.is_empty() {
             self.coverage.add_gap(Gap::FreeArguments, format!("{place} with {}", free.join(", ")));
         }
-        if rule.get("calls").is_some() {
-            if count as u64 > number(&rule, "calls") {
+        if rule.calls.is_present() {
+            if count as u64 > rule.calls.get().unwrap_or(0) {
                 return Err(broken(format!("{count} times")));
             }
             self.coverage.count(Rule::CallCount);
@@ -150,10 +157,10 @@ impl RuleChecker {
     }
 
     /// Returns the names of the arguments that the rule does not bind. An error continues "STEP calls TOOL".
-    fn check_arguments(&mut self, event: &Object, rule: &Object) -> Result<Vec<String>, String> {
-        let (given, hashed, bound) = (object(event, "arguments"), object(event, "hashed"), object(rule, "arguments"));
+    fn check_arguments(&mut self, call: &CallEvent, rule: &ToolRuleView) -> Result<Vec<String>, String> {
+        let (given, hashed, bound) = (call.arguments(), &call.hashed, rule.arguments.get().unwrap_or_default());
         for (name, path) in bound.iter() {
-            if texts(event, "secrets").any(|pointer| overlaps(&child("", name), pointer)) {
+            if call.secrets.iter().any(|pointer| overlaps(&child("", name), pointer)) {
                 continue;
             }
             let other = || format!("with another {name} than the run has");
@@ -168,8 +175,9 @@ impl RuleChecker {
         }
         let names = given.iter().chain(hashed.iter()).map(|(name, _)| name);
         let free: BTreeSet<_> = names.filter(|name| bound.get(name).is_none()).collect();
-        if !bound.is_empty() || rule.get("free").is_some() {
-            if let Some(extra) = free.iter().find(|name| texts(rule, "free").all(|allowed| allowed != **name)) {
+        if !bound.is_empty() || rule.free.is_present() {
+            let named = rule.free.get().unwrap_or_default();
+            if let Some(extra) = free.iter().find(|name| named.iter().all(|allowed| allowed != **name)) {
                 return Err(format!("with the argument {extra}, which its rule does not name"));
             }
             self.coverage.count(Rule::ArgumentNames);
@@ -177,8 +185,8 @@ impl RuleChecker {
         Ok(free.into_iter().map(str::to_owned).collect())
     }
 
-    fn check_gate(&mut self, step: &str, rule: &Object) -> Result<(), String> {
-        for need in list(rule, "gate") {
+    fn check_gate(&mut self, step: &str, gate: &[Value]) -> Result<(), String> {
+        for need in gate.iter().filter_map(Value::as_object) {
             let need = Need::from_json(need).ok_or("this release cannot read a gate; use a newer one")?;
             // The threshold of actions is in the rule of each call, and is checked there.
             if need.condition.0.iter().any(|part| split_need_path(&part.path).is_some()) {
@@ -197,12 +205,12 @@ impl RuleChecker {
         Ok(())
     }
 
-    fn check_answer(&mut self, step: &str, by: &str, event: &Object) -> Result<(), String> {
+    fn check_answer(&mut self, step: &str, by: &str, answered: &Answered) -> Result<(), String> {
         let broken = |how: &str| format!("the run breaks a rule of who may answer: {by} answers at {step} {how}");
-        self.answers.add(by, &self.requester, event).map_err(broken)?;
-        let rules = object(event, "rules");
-        for (approval, rule) in object(&rules, "fourEyes").iter().filter(|_| changes_calls(event)) {
-            if rule.as_object().is_some_and(|rule| self.is_excluded(by, rule, string(&rules, "address"))) {
+        self.answers.add(step, by, &self.requester, answered).map_err(broken)?;
+        let rules = answered.rules.get().unwrap_or_default();
+        for (approval, rule) in rules.four_eyes.iter().filter(|_| changes_calls(answered)) {
+            if self.is_excluded(by, rule, rules.address.as_str()) {
                 return Err(broken(&format!("and is excluded from the approval {approval}")));
             }
         }
@@ -211,38 +219,38 @@ impl RuleChecker {
     }
 
     /// The other cluster has applied the rules, and this record can lack its approvals.
-    fn check_announced(&mut self, step: &str, event: &Object) -> Result<(), String> {
-        let place = format!("{step} calls {}", string(event, "tool"));
-        self.calls.entry(step.to_owned()).or_default().begin(number(event, "call"), event, false);
-        let checked = self.actions.add_announced(event, &self.run);
+    fn check_announced(&mut self, step: &str, call: &CallEvent) -> Result<(), String> {
+        let place = format!("{step} calls {}", call.tool);
+        self.calls.entry(step.to_owned()).or_default().begin(call, false);
+        let checked = self.actions.add_announced(step, call, &self.run);
         checked.map_err(|how| format!("the run breaks a rule of its actions: {place} {how}"))?;
         self.coverage.add_gap(Gap::Announced, place);
         Ok(())
     }
 
     /// No rule holds for what a person does outside.
-    fn check_made_by_hand(&mut self, step: &str, by: &str, event: &Object) -> Result<(), String> {
+    fn check_made_by_hand(&mut self, step: &str, by: &str, kind: &EventKind, call: &CallEvent) -> Result<(), String> {
         let calls = self.calls.entry(step.to_owned()).or_default();
-        calls.begin(number(event, "call"), event, false);
-        calls.update(number(event, "call"), event);
-        self.coverage.add_gap(Gap::MadeByHand, format!("{step} calls {}, made by {by}", string(event, "tool")));
-        self.actions.add_made_by_hand(event)
+        calls.begin(call, false);
+        calls.update(kind, call);
+        self.coverage.add_gap(Gap::MadeByHand, format!("{step} calls {}, made by {by}", call.tool));
+        self.actions.add_made_by_hand(call)
     }
 
     /// `address` is that of the person, if the rule needs it.
-    fn is_excluded(&self, by: &str, rule: &Object, address: &str) -> bool {
-        let is_named = |path: &str| {
+    fn is_excluded(&self, by: &str, rule: &FourEyesRule, address: Option<&str>) -> bool {
+        let is_named = |path: &String| {
             let named = self
                 .run
                 .value(path)
                 .into_iter()
                 .flat_map(|value| value.as_array().unwrap_or(std::slice::from_ref(value)));
-            named.filter_map(Value::as_str).any(|named| same_person(named, address))
+            named.filter_map(Value::as_str).any(|named| same_person(named, address.unwrap_or_default()))
         };
-        (rule.get("requester").is_some() && self.requester == by)
-            || texts(rule, "approvers_of").any(|other| self.run.approver(other) == Some(by))
-            || texts(rule, "workers_of").any(|other| self.workers.contains(&(other.to_owned(), by.to_owned())))
-            || texts(rule, "people_in").any(is_named)
+        (rule.requester.is_present() && self.requester == by)
+            || rule.approvers_of.iter().any(|other| self.run.approver(other) == Some(by))
+            || rule.workers_of.iter().any(|other| self.workers.contains(&(other.clone(), by.to_owned())))
+            || rule.people_in.iter().any(is_named)
     }
 }
 
@@ -254,36 +262,16 @@ impl RunData {
     pub(super) fn approver(&self, step: &str) -> Option<&str> {
         self.records
             .get(step)
-            .filter(|record| string(record, "decision") == "approved")
-            .map(|record| string(record, "by"))
+            .filter(|record| record.has_decision(StepDecision::Approved))
+            .map(|record| record.by.as_str())
     }
 
     pub(super) fn value(&self, path: &str) -> Option<&Value> {
         match split_path(path)? {
             (None, input) => self.inputs.get(input),
-            (Some(step), field) => self.records.get(step)?.get("output")?.as_object()?.get(field),
+            (Some(step), field) => self.records.get(step)?.output.as_ref()?.get(field),
         }
     }
-}
-
-pub(super) fn number(fields: &Object, name: &str) -> u64 {
-    fields.get(name).and_then(Value::as_u64).unwrap_or(0)
-}
-
-pub(super) fn numbers<'a>(fields: &'a Object, name: &str) -> impl Iterator<Item = u64> + use<'a> {
-    fields.get(name).and_then(Value::as_array).unwrap_or_default().iter().filter_map(Value::as_u64)
-}
-
-pub(super) fn object(fields: &Object, name: &str) -> Object {
-    fields.get(name).and_then(Value::as_object).cloned().unwrap_or_default()
-}
-
-pub(super) fn is_set(fields: &Object, name: &str) -> bool {
-    fields.get(name) == Some(&Value::Bool(true))
-}
-
-pub(super) fn texts<'a>(fields: &'a Object, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
-    fields.get(name).and_then(Value::as_array).unwrap_or_default().iter().filter_map(Value::as_str)
 }
 
 #[cfg(test)]

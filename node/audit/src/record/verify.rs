@@ -8,13 +8,17 @@ use agentprocess::json::{self, Object, Value};
 use agentprocess::{Document, hex};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use quorate_proto::views::{AuditEntry, Change, Comment, Completed, EventKind, Started};
+use quorate_views::Lenient;
+use quorate_views::record::Evidence;
 use sha2::{Digest, Sha256};
 
 use super::Chain;
 use super::amended_runs::AmendedRuns;
-use super::chain::SIGNATURE;
+use super::chain::{KIND, SIGNATURE};
 use super::coverage::Coverage;
 use super::key::is_signed;
+use super::lines::{DataLine, FileLine, Line, LineKind, RunLine, SignatureLine, VersionLine};
 use super::rules::RuleChecker;
 
 /// Lines are shorter: a change has at most the data of a run.
@@ -58,19 +62,19 @@ pub enum Content {
 
 /// Checks all lines. `trusted`: the public keys of the cluster. `None` accepts any key.
 pub fn verify(file: impl BufRead, trusted: Option<&BTreeSet<String>>) -> Result<Report, Fault> {
-    verify_each(file, trusted, &mut |_, _| {})
+    verify_each(file, trusted, &mut |_| {})
 }
 
-/// The same, and gives `visit` the number and the fields of each line. They are not proven until the result is `Ok`.
-pub fn verify_each(
+/// The same, and gives `visit` each line.
+pub(crate) fn verify_each(
     mut file: impl BufRead,
     trusted: Option<&BTreeSet<String>>,
-    visit: &mut dyn FnMut(u64, &Object),
+    visit: &mut dyn FnMut(&Line<'_>),
 ) -> Result<Report, Fault> {
     let (mut chain, mut number, mut facts) = (Chain::default(), 0, Facts::default());
-    let mut signed: Option<Object> = None;
+    let mut signed: Option<SignatureLine> = None;
     // A followed log has several signatures. The first says where it starts.
-    let mut first_signed: Option<Object> = None;
+    let mut first_signed: Option<SignatureLine> = None;
     // Reported only once a signature covers it. Otherwise an edited file would look like a rule that the server has broken.
     let mut wrong_content = None;
     loop {
@@ -92,26 +96,28 @@ pub fn verify_each(
             json::parse(text.as_bytes(), DEPTH_MAX).map_err(|error| fault(format!("not valid JSON: {error}")))?;
         let Value::Object(fields) = parsed else { return Err(fault("not a JSON object".to_owned())) };
         signed = None;
-        visit(number, &fields);
-        if string(&fields, "type") == "signature" {
-            check_signature(text, &fields, trusted).map_err(fault)?;
+        let kind = LineKind::parse(kind_name(&fields));
+        let line = Line { number, kind, fields: &fields, entry: AuditEntry::read_lenient(&fields) };
+        visit(&line);
+        if kind == Some(LineKind::Signature) {
+            let signature = SignatureLine::read_lenient(&fields);
+            check_signature(text, &signature.key, trusted).map_err(fault)?;
             wrong_content.take().map_or(Ok(()), Err)?;
-            first_signed.get_or_insert_with(|| fields.clone());
-            signed = Some(fields);
+            first_signed.get_or_insert_with(|| signature.clone());
+            signed = Some(signature);
         } else if wrong_content.is_none() {
-            wrong_content = facts.add(&fields).map_err(fault).err();
+            wrong_content = facts.add(&line).map_err(fault).err();
         }
     }
     let fault = |why: String| Fault { line: number, why };
     let missing = || fault("the file ends without a signature: its end is missing".to_owned());
     let signed = signed.ok_or_else(missing)?;
-    let optional = |fields: &Object, name: &str| fields.get(name)?.as_str().map(str::to_owned);
     Ok(Report {
-        signed_at: string(&signed, "at").to_owned(),
-        key: string(&signed, "key").to_owned(),
-        organization: facts.organization.take().or_else(|| optional(&signed, "organization")),
-        since: first_signed.and_then(|first| optional(&first, "since")),
-        until: optional(&signed, "until"),
+        signed_at: signed.at,
+        key: signed.key,
+        organization: facts.organization.take().or(signed.organization),
+        since: first_signed.and_then(|first| first.since),
+        until: signed.until,
         coverage: std::mem::take(&mut facts.rules.coverage),
         content: facts.finish().map_err(fault)?,
     })
@@ -149,8 +155,7 @@ fn broken_link(line: u64) -> String {
     format!("it does not follow line {}: one of the two was changed, or lines were removed, added or moved", line - 1)
 }
 
-fn check_signature(text: &str, fields: &Object, trusted: Option<&BTreeSet<String>>) -> Result<(), String> {
-    let key = string(fields, "key");
+fn check_signature(text: &str, key: &str, trusted: Option<&BTreeSet<String>>) -> Result<(), String> {
     let parts = text.rsplit_once(SIGNATURE).and_then(|(message, end)| Some((message, end.strip_suffix("\"}")?)));
     let signature = parts.and_then(|(message, signature)| Some((message, read_hex(signature)?)));
     if !signature.is_some_and(|(message, signature)| is_signed(message.as_bytes(), key, &signature)) {
@@ -176,7 +181,7 @@ fn read_hex(text: &str) -> Option<[u8; 64]> {
 struct Facts {
     run: Option<String>,
     organization: Option<String>,
-    version: Option<Object>,
+    version: Option<VersionLine>,
     changes: u64,
     log_entries: u64,
     rules: RuleChecker,
@@ -194,52 +199,53 @@ struct OpenFile {
 }
 
 impl Facts {
-    fn add(&mut self, fields: &Object) -> Result<(), String> {
-        match string(fields, "type") {
-            "run" => {
-                self.run = Some(string(fields, "run").to_owned());
-                self.organization = Some(string(fields, "organization").to_owned());
-                string(fields, "run").clone_into(&mut self.rules.run_id);
+    fn add(&mut self, Line { kind, fields, entry, .. }: &Line<'_>) -> Result<(), String> {
+        match kind {
+            Some(LineKind::Run) => {
+                let RunLine { run, organization } = RunLine::read_lenient(fields);
+                self.rules.run_id.clone_from(&run);
+                self.run = Some(run);
+                self.organization = Some(organization);
             }
-            "version" => self.version = Some(fields.clone()),
-            "change" => self.add_change(fields)?,
-            "file" => {
+            Some(LineKind::Version) => self.version = Some(VersionLine::read_lenient(fields)),
+            Some(LineKind::Change) => self.add_change(fields)?,
+            Some(LineKind::File) => {
                 self.close_file()?;
-                self.open_file = Some(OpenFile { id: string(fields, "id").to_owned(), hash: Sha256::new() });
+                self.open_file = Some(OpenFile { id: FileLine::read_lenient(fields).id, hash: Sha256::new() });
             }
-            "data" => {
+            Some(LineKind::Data) => {
                 let file = self.open_file.as_mut().ok_or("it belongs to no file")?;
-                file.hash.update(STANDARD.decode(string(fields, "base64")).map_err(|error| error.to_string())?);
+                file.hash
+                    .update(STANDARD.decode(DataLine::read_lenient(fields).base64).map_err(|error| error.to_string())?);
             }
-            "entry" => {
+            Some(LineKind::Entry) => {
                 self.log_entries += 1;
-                self.amended_runs.add(fields)?;
+                self.amended_runs.add(entry)?;
             }
-            other => return Err(format!("unknown type {other:?}; use a newer release of quorate")),
+            Some(LineKind::Signature) | None => {
+                return Err(format!("unknown type {:?}; use a newer release of quorate", kind_name(fields)));
+            }
         }
         Ok(())
     }
 
     fn add_change(&mut self, fields: &Object) -> Result<(), String> {
         self.changes += 1;
-        for event in list(fields, "events") {
-            self.rules.add(string(fields, "by"), event)?;
-            if string(event, "what") == "started"
-                && self.version.as_ref().is_none_or(|version| string(version, "hash") != string(event, "hash"))
+        let change = Change::read_lenient(fields);
+        for (kind, event) in change.kinds().zip(Change::event_objects(fields)) {
+            self.rules.add(&change.by, event)?;
+            if let EventKind::Started(started) = kind
+                && self.version.as_ref().is_none_or(|version| version.hash != started.hash)
             {
                 return Err("the run was started with another process than the one in this file".to_owned());
             }
-            let inputs = event.get("inputFiles").and_then(Value::as_object);
-            let files = inputs.into_iter().flat_map(Object::iter).map(|(_, file)| file).chain(event.get("file"));
-            for file in files.filter_map(Value::as_object) {
-                self.cited.insert(string(file, "id").to_owned(), string(file, "sha256").to_owned());
-            }
-            let record = event.get("record").and_then(Value::as_object);
-            for evidence in record.into_iter().flat_map(|record| list(record, "evidence")) {
-                if string(evidence, "kind") == "file" {
-                    self.cited.insert(string(evidence, "ref").to_owned(), string(evidence, "sha256").to_owned());
-                }
-            }
+            // An event of a newer release can cite files in the same fields as these three.
+            let inputs = Started::read_lenient(event).input_files.0.into_iter().map(|(_, file)| file);
+            self.cited.extend(inputs.chain(Comment::read_lenient(event).file).map(|file| (file.id, file.sha256)));
+            let evidence = Completed::read_lenient(event).record.evidence.into_iter().flatten();
+            self.cited.extend(
+                evidence.filter(Evidence::is_file).map(|file| (file.reference, file.sha256.unwrap_or_default())),
+            );
         }
         Ok(())
     }
@@ -261,9 +267,8 @@ impl Facts {
             return Err(format!("the file {id} is missing"));
         }
         match (self.run, self.version) {
-            (Some(run), Some(fields)) => {
-                let version = fields.get("version").and_then(Value::as_u64).unwrap_or_default();
-                let (process, hash) = check_process(&fields)?;
+            (Some(run), Some(VersionLine { version, hash, source, .. })) => {
+                let process = check_process(&source, &hash)?;
                 Ok(Content::Run { run, process, version, hash, changes: self.changes, files: self.files })
             }
             (None, None) => Ok(Content::Log { entries: self.log_entries }),
@@ -272,22 +277,17 @@ impl Facts {
     }
 }
 
-/// The name and the content hash of the process, computed from its text.
-fn check_process(fields: &Object) -> Result<(String, String), String> {
+/// Compares the text of a process with its content hash, and returns its name.
+fn check_process(source: &str, hash: &str) -> Result<String, String> {
     // The hash does not depend on whether the CEL expressions are valid.
-    let document = Document::read_with_workflows(None, string(fields, "source").as_bytes(), |_| Ok(()));
+    let document = Document::read_with_workflows(None, source.as_bytes(), |_| Ok(()));
     let (document, _) = document.map_err(|_| "this release cannot read the process in it; use a newer one")?;
-    let hash = string(fields, "hash");
     if document.hash != hash {
         return Err(format!("the process in it has content hash {}, not {hash}", document.hash));
     }
-    Ok((document.process.name, document.hash))
+    Ok(document.process.name)
 }
 
-pub(super) fn string<'a>(fields: &'a Object, name: &str) -> &'a str {
-    fields.get(name).and_then(Value::as_str).unwrap_or_default()
-}
-
-pub(super) fn list<'a>(fields: &'a Object, name: &str) -> impl Iterator<Item = &'a Object> {
-    fields.get(name).and_then(Value::as_array).unwrap_or_default().iter().filter_map(Value::as_object)
+fn kind_name(line: &Object) -> &str {
+    line.get(KIND).and_then(Value::as_str).unwrap_or_default()
 }

@@ -12,9 +12,10 @@ use std::time::Duration;
 use agentprocess::hex;
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
-use quorate_audit::record::pem;
+use quorate_audit::record::{SignatureLine, pem};
 use quorate_model::admin::AuditKeys;
 use quorate_service::operations::{Operations, who};
+use quorate_views::View;
 use sha2::{Digest, Sha256};
 
 pub(crate) use self::reconcile::settlement::{compare_with_server, settle};
@@ -101,8 +102,8 @@ impl Audit {
 async fn print_new_entries(client: &Client, mut out: LastLine<impl Write>) -> anyhow::Result<()> {
     loop {
         tokio::time::sleep(FOLLOW_INTERVAL).await;
-        let last: serde_json::Value = serde_json::from_slice(&out.line).context("the log has no signature")?;
-        let next = last["next"].as_str().context("the log has no signature")?;
+        let last = SignatureLine::from_json_text(&out.line).context("the log has no signature")?;
+        let next = last.next.as_deref().context("the log has no signature")?;
         let (hash, mut entries) = (hex(&Sha256::digest(&out.line)), Vec::new());
         match client.download("/audit", &[("after", next), ("prev", &hash)], &mut entries).await {
             Ok(()) => out.write_all(&entries).and_then(|()| out.flush())?,

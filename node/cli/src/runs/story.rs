@@ -6,6 +6,7 @@ use quorate_model::view::allowed::Allowed;
 use quorate_model::view::instruction::in_utc;
 use quorate_model::view::shown::{self, Cell, Table, Titled};
 use quorate_model::view::{Evidence, Journal, RunContext, RunView, held_call};
+use quorate_views::View;
 
 use crate::client::mcp::Mcp;
 use crate::output::terminal::{Colour, column_width, line, paint, plain};
@@ -21,7 +22,7 @@ pub(crate) async fn journal(mcp: &Mcp, run: &str) -> Journal {
 async fn read_journal(mcp: &Mcp, run: &str) -> anyhow::Result<Journal> {
     // Agents and older servers have none.
     let Some(text) = mcp.resource(&format!("{}{run}", Journal::SCHEME)).await? else { return Ok(Journal::default()) };
-    Ok(serde_json::from_str(&text)?)
+    Ok(Journal::from_json_text(text.as_bytes())?)
 }
 
 /// Each section of its texts starts with an empty line.

@@ -268,7 +268,7 @@ impl Decide {
         if self.next == candidate.next {
             self.reason = self.reason.take().or_else(|| candidate.reason.clone());
         }
-        candidate.output.clone()
+        candidate.output()
     }
 
     /// The tool never sees these without `completed`, so it could not refuse them.
@@ -352,7 +352,7 @@ impl Decide {
             item.set("kind", kind).set("ref", reference);
             Value::from(item)
         };
-        let kept = candidate.into_iter().flat_map(|candidate| &candidate.evidence);
+        let kept = candidate.into_iter().flat_map(Record::evidence);
         let mut evidence: Vec<_> = kept.map(|kept| item(&kept.kind, &kept.reference)).collect();
         evidence.extend(self.links.iter().map(|link| item("link", link)));
         for file in &self.files {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_proto::call_list::{CallFacet, CallFilter, ListedOutcome};
+use quorate_proto::views::{CallDisplay, Objection};
 use quorate_proto::{Code, Refusal};
 use quorate_statemachine::shard::lists::call_terms::{self, TERMS_PER_CALL_MAX};
 use serde::{Deserialize, Serialize};
@@ -137,10 +138,10 @@ pub struct ListedCall {
     /// Why it was refused.
     pub reason: Option<String>,
     /// Pages make a sentence for people from this and the next field.
-    #[serde(default, skip_serializing)]
-    pub objection: Option<Box<RawValue>>,
-    #[serde(default, skip_serializing)]
-    pub display: Option<Box<RawValue>>,
+    #[serde(skip)]
+    pub objection: Option<Objection>,
+    #[serde(skip)]
+    pub display: Option<CallDisplay>,
 }
 
 impl ListedCall {

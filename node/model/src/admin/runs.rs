@@ -291,7 +291,7 @@ impl StuckStep {
     /// Such as "shop/refund, call 1".
     pub fn calls_text(&self) -> String {
         let texts = self.calls.iter().map(|call| {
-            let failure = if call.outcome == "failed" { " (failed)" } else { "" };
+            let failure = if call.has_failed() { " (failed)" } else { "" };
             format!("{}, call {}{failure}", call.tool, call.call)
         });
         texts.collect::<Vec<_>>().join("; ")

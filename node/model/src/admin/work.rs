@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_proto::Assigned;
+use quorate_proto::views::Assignee;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -103,12 +104,15 @@ impl AssignedTo {
     }
 }
 
+impl From<Assignee> for AssignedTo {
+    fn from(Assignee { group, person }: Assignee) -> Self {
+        Self { group, person }
+    }
+}
+
 impl From<Assigned> for AssignedTo {
     fn from(assigned: Assigned) -> Self {
-        match assigned {
-            Assigned::Group(group) => Self { group: Some(group), person: None },
-            Assigned::Person(person) | Assigned::Identity(person) => Self { group: None, person: Some(person) },
-        }
+        Assignee::from(&assigned).into()
     }
 }
 

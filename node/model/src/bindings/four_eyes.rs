@@ -8,6 +8,7 @@ use quorate_proto::bindings::{Exclusion, RunRules};
 use quorate_proto::controls::InvolvedPeople;
 use quorate_proto::titles::Titles;
 use quorate_statemachine::gates::following;
+use quorate_views::View;
 
 use super::access::{NAMES_MAX, STEPS_MAX};
 use super::condition::field;
@@ -128,7 +129,7 @@ impl Reader<'_> {
 
 /// A step with four eyes that a requester avoids by starting an older version: that lacks the step, or has a route around it.
 pub fn avoided_step<'a>(rules: &'a RunRules, latest: &Process, older: &Process) -> Option<&'a String> {
-    let mut steps = rules.four_eyes.keys().filter(|id| !rules.four_eyes_json(id).is_empty());
+    let mut steps = rules.four_eyes.keys().filter(|id| !rules.four_eyes_rule(id).is_empty());
     steps.find(|id| {
         let Some(step) = latest.step_index(id) else { return false };
         let Some(former) = older.step_index(id) else { return true };
@@ -139,7 +140,7 @@ pub fn avoided_step<'a>(rules: &'a RunRules, latest: &Process, older: &Process) 
 }
 
 pub(super) fn write(rules: &RunRules) -> Value {
-    filled(object(rules.four_eyes.keys().map(|step| (step.as_str(), rules.four_eyes_json(step).into())).collect()))
+    filled(object(rules.four_eyes.keys().map(|step| (step.as_str(), rules.four_eyes_rule(step).into_json())).collect()))
 }
 
 pub(super) fn sentences(rules: &RunRules, titles: &Titles) -> Vec<String> {

@@ -40,7 +40,7 @@ impl Reader<'_> {
 
 pub(super) fn write(receipts: &Receipts, tools: &Tools) -> Value {
     let entries = receipts.iter().map(|(step, receipt)| {
-        let mut fields = receipt.to_json("values");
+        let mut fields = receipt.to_json();
         if let Some(tools) = tools.get(step) {
             fields.set("tool", one_or_several(tools.iter().map(String::as_str)));
         }

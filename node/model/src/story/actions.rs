@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_proto::views::CallEvent;
+
 use super::Entry;
 use crate::sentence::quantity;
-use crate::view::ToolCall;
 use crate::view::shown::AnyFormat;
+use crate::view::tool_calls;
 
 pub(super) const WITHDRAWN: &str = "Withdrawn";
 pub const PROPOSED: &str = "Proposed";
@@ -19,19 +21,20 @@ const CALL_BYTES_MAX: usize = 2000;
 pub(super) struct TryActions {
     proposed: usize,
     /// The numbers of those that are done.
-    made: Vec<u32>,
+    made: Vec<u64>,
 }
 
 impl TryActions {
-    pub(super) fn propose(&mut self, entry: &mut Entry, call: &ToolCall, format: AnyFormat<'_>) {
+    pub(super) fn propose(&mut self, entry: &mut Entry, call: &CallEvent, format: AnyFormat<'_>) {
         self.proposed += 1;
         if self.proposed <= NAMED_MAX {
-            let headline = call.headline(format).map(|headline| format!(": {headline}")).unwrap_or_default();
+            let headline =
+                tool_calls::headline(call, format).map(|headline| format!(": {headline}")).unwrap_or_default();
             entry.line(PROPOSED, call_text(call) + &headline);
         }
     }
 
-    pub(super) fn add_made(&mut self, action: u32) {
+    pub(super) fn add_made(&mut self, action: u64) {
         self.made.push(action);
     }
 
@@ -53,22 +56,22 @@ impl TryActions {
 #[derive(Default)]
 pub(super) struct RunActions {
     /// By the id of the step that has proposed them.
-    pub(super) fixed: BTreeMap<String, Vec<u32>>,
+    pub(super) fixed: BTreeMap<String, Vec<u64>>,
     /// By the id of the open approval.
-    pub(super) shown: BTreeMap<String, Vec<u32>>,
+    pub(super) shown: BTreeMap<String, Vec<u64>>,
 }
 
 impl RunActions {
     /// `called` has the actions with a call that may have had an effect.
-    pub(super) fn not_made(&self, called: &BTreeSet<u32>) -> Vec<u32> {
+    pub(super) fn not_made(&self, called: &BTreeSet<u64>) -> Vec<u64> {
         let fixed: BTreeSet<_> = self.fixed.values().flatten().copied().collect();
         fixed.difference(called).copied().collect()
     }
 }
 
 /// Such as `shop/refund with amount 48 (action 1)`.
-pub(super) fn call_text(call: &ToolCall) -> String {
-    let text = call.to_string();
+pub(super) fn call_text(call: &CallEvent) -> String {
+    let text = tool_calls::text(call);
     let Some(action) = call.action else { return text };
     if text.len() > CALL_BYTES_MAX {
         return format!("{} with more arguments than fit here (action {action})", call.tool);
@@ -77,10 +80,10 @@ pub(super) fn call_text(call: &ToolCall) -> String {
 }
 
 /// Such as `actions 1 to 3, 7`. Empty if there are none.
-pub(super) fn numbers(actions: &[u32]) -> String {
+pub(super) fn numbers(actions: &[u64]) -> String {
     let ranges = actions.chunk_by(|a, b| a.checked_add(1) == Some(*b)).map(|range| match range {
         [first, _, .., last] => format!("{first} to {last}"),
-        few => few.iter().map(u32::to_string).collect::<Vec<_>>().join(", "),
+        few => few.iter().map(u64::to_string).collect::<Vec<_>>().join(", "),
     });
     match actions {
         [] => String::new(),

@@ -3,15 +3,14 @@
 use std::collections::BTreeMap;
 
 use quorate_proto::call_state::{CallNews, CallState};
-
-use crate::view::ToolCall;
+use quorate_proto::views::CallEvent;
 
 /// By their numbers.
 #[derive(Default)]
-pub(super) struct StepCalls(BTreeMap<u32, Call>);
+pub(super) struct StepCalls(BTreeMap<u64, Call>);
 
 struct Call {
-    action: Option<u32>,
+    action: Option<u64>,
     tool: String,
     key: String,
     has_success_rule: bool,
@@ -20,23 +19,20 @@ struct Call {
 }
 
 impl StepCalls {
-    pub(super) fn begin(
-        &mut self,
-        ToolCall { call: number, action, tool, key, rule, .. }: &ToolCall,
-        state: CallState,
-    ) {
-        if rule.get("writes") == Some(&false.into()) {
+    pub(super) fn begin(&mut self, begun: &CallEvent, state: CallState) {
+        let rule = begun.rule().bound;
+        if rule.writes == Some(false) {
             return;
         }
         let call = Call {
-            action: *action,
-            tool: tool.clone(),
-            key: key.clone(),
-            has_success_rule: rule.get("success").is_some(),
-            is_repeatable: rule.get("repeatable").is_some(),
+            action: begun.action,
+            tool: begun.tool.clone(),
+            key: begun.key.clone(),
+            has_success_rule: rule.success.is_present(),
+            is_repeatable: rule.repeatable.is_present(),
             state,
         };
-        self.0.insert(*number, call);
+        self.0.insert(begun.number(), call);
     }
 
     /// Whether the step has no call that may write.
@@ -44,12 +40,12 @@ impl StepCalls {
         self.0.is_empty()
     }
 
-    pub(super) fn has_success_rule(&self, number: u32) -> bool {
+    pub(super) fn has_success_rule(&self, number: u64) -> bool {
         self.0.get(&number).is_some_and(|call| call.has_success_rule)
     }
 
     /// Returns whether a person had written off this call in error, and it was made again.
-    pub(super) fn learn(&mut self, number: u32, news: CallNews) -> bool {
+    pub(super) fn learn(&mut self, number: u64, news: CallNews) -> bool {
         let Some(call) = self.0.get_mut(&number) else { return false };
         let was_denied = call.state == CallState::Denied;
         call.state = call.state.after(news);
@@ -60,22 +56,22 @@ impl StepCalls {
             && self.counted_after(number).any(|other| other.key == call.key)
     }
 
-    pub(super) fn action(&self, number: u32) -> Option<u32> {
+    pub(super) fn action(&self, number: u64) -> Option<u64> {
         self.0.get(&number)?.action
     }
 
     /// The actions with a call that may have had an effect.
-    pub(super) fn called_actions(&self) -> impl Iterator<Item = u32> {
+    pub(super) fn called_actions(&self) -> impl Iterator<Item = u64> {
         self.0.values().filter(|call| call.state.counts()).filter_map(|call| call.action)
     }
 
-    pub(super) fn is_done(&self, number: u32) -> bool {
+    pub(super) fn is_done(&self, number: u64) -> bool {
         self.0.get(&number).is_some_and(|call| call.state.is_done())
     }
 
     /// Whether the calls show that lost claims had no second effect. The last claim has made the calls `seen`, or has got their results.
-    pub(super) fn rule_out_a_second_effect(&self, seen: &[u32]) -> bool {
-        let is_harmless = |(number, call): (&u32, &Call)| {
+    pub(super) fn rule_out_a_second_effect(&self, seen: &[u64]) -> bool {
+        let is_harmless = |(number, call): (&u64, &Call)| {
             let is_same_effect = |other: &Call| call.is_repeatable && other.key == call.key;
             // Another action is another effect, and was meant to be.
             let mut later =
@@ -86,7 +82,7 @@ impl StepCalls {
         !self.0.is_empty() && self.0.iter().all(is_harmless)
     }
 
-    fn counted_after(&self, number: u32) -> impl Iterator<Item = &Call> {
+    fn counted_after(&self, number: u64) -> impl Iterator<Item = &Call> {
         self.0.range(number..).skip(1).map(|(_, call)| call).filter(|call| call.state.counts())
     }
 }

@@ -4,7 +4,7 @@ use agentprocess::json::Object;
 use quorate_proto::titles::Titles;
 
 use crate::sentence::capital;
-use crate::view::{Evidence, Record, Verdict};
+use crate::view::{Evidence, Record, StepDecision, Verdict};
 
 /// The label of a call that may write.
 pub(super) const CALL: &str = "Call";
@@ -121,11 +121,11 @@ pub enum Fact {
 
 impl Act {
     pub(super) fn of(record: &Record) -> Self {
-        match record.decision.as_deref() {
-            Some("approved") => Self::Approved,
-            Some("rejected") => Self::Rejected,
-            Some("failed") => Self::Failed,
-            Some(_) | None => Self::Done,
+        match record.decision.get() {
+            Some(StepDecision::Approved) => Self::Approved,
+            Some(StepDecision::Rejected) => Self::Rejected,
+            Some(StepDecision::Failed) => Self::Failed,
+            None => Self::Done,
         }
     }
 
@@ -231,16 +231,19 @@ impl Entry {
         self
     }
 
-    pub(super) fn check(&mut self, verdict: Option<&Verdict>) -> &mut Self {
-        self.facts.extend(verdict.cloned().map(Fact::Check));
+    pub(super) fn check(&mut self, verdict: Option<Verdict>) -> &mut Self {
+        self.facts.extend(verdict.map(Fact::Check));
         self
     }
 
     pub(super) fn record(&mut self, record: &Record, titles: &Titles) -> &mut Self {
         // Without `..`, so that a new field needs its place here.
         let Record { by: _, at: _, decision: _, output, evidence, summary, next, reason, check, note } = record;
-        self.said("Summary", summary.as_deref()).said("Note", note.as_deref()).values(output).check(check.as_ref());
-        self.facts.extend((!evidence.is_empty()).then(|| Fact::Evidence(evidence.clone())));
+        self.said("Summary", summary.as_deref())
+            .said("Note", note.as_deref())
+            .values(&output.clone().unwrap_or_default())
+            .check(check.get());
+        self.facts.extend(evidence.clone().filter(|items| !items.is_empty()).map(Fact::Evidence));
         self.line("Route", next.as_deref().map(|step| titles.step(step)).unwrap_or_default())
             .said("Reason", reason.as_deref())
     }

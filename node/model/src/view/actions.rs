@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::{Object, Value};
-use quorate_proto::amount::Amount;
 use quorate_proto::forecast::LimitFinding;
-use quorate_proto::money::{AmountRule, Money};
+use quorate_proto::money::AmountRule;
 use quorate_proto::showing::ValueKind;
+pub use quorate_proto::views::{AttributedAmendment, Objection, ObjectionKind, Reason};
 use serde::{Deserialize, Deserializer};
 
-use super::{exact_if_present, exact_object};
+use super::{exact_if_present, exact_object, lenient};
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -19,6 +19,7 @@ pub struct Actions {
     pub process: String,
     pub test: bool,
     pub actions: Vec<Action>,
+    #[serde(deserialize_with = "lenient")]
     pub reasons: Vec<Reason>,
     /// What the limits know about the actions of an open approval.
     pub limits: Vec<LimitFinding>,
@@ -42,7 +43,8 @@ pub struct Actions {
     pub definitions: BTreeMap<String, Definition>,
     /// What approvers have left out since the agents last proposed.
     pub left_out: Vec<Action>,
-    pub amendments: Vec<Amendment>,
+    #[serde(deserialize_with = "lenient")]
+    pub amendments: Vec<AttributedAmendment>,
     /// The run's first refused calls. They have an objection, and no number, step or state.
     pub refused: Vec<Action>,
     /// The ids of the given approvals that an amendment would void.
@@ -66,30 +68,6 @@ pub struct Definition {
     pub input_schema: Object,
 }
 
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct Amendment {
-    pub by: String,
-    pub at: String,
-    pub approval: String,
-    pub note: String,
-    pub left_out: Vec<u32>,
-    pub correction: Option<Correction>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct Correction {
-    /// Its old number.
-    pub action: u32,
-    pub tool: String,
-    pub pointer: String,
-    #[serde(deserialize_with = "exact_if_present")]
-    pub from: Option<Value>,
-    #[serde(deserialize_with = "exact_if_present")]
-    pub to: Option<Value>,
-}
-
 /// An argument that is no longer the agent's.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
@@ -109,41 +87,6 @@ pub struct Name {
     /// `SERVER/TOOL`, `inputs` or `steps.ID`.
     pub from: String,
     pub at: String,
-}
-
-/// Why a call was refused. Each kind uses some of the fields.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct Objection {
-    pub kind: ObjectionKind,
-    /// The broken checks of `require`.
-    pub checks: Vec<Reason>,
-    /// The bound values that the call lacks.
-    #[serde(deserialize_with = "exact_object")]
-    pub expected: Object,
-    /// The arguments that the rule does not name.
-    pub unknown: Vec<String>,
-    pub max: Option<u32>,
-    /// The call that it repeats.
-    pub call: Option<u32>,
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum ObjectionKind {
-    Require,
-    NoTool,
-    OnlyActions,
-    WrongArguments,
-    TooMany,
-    NotApproved,
-    Repeat,
-    Malformed,
-    TooLarge,
-    /// Of an older or a newer release.
-    #[default]
-    #[serde(other)]
-    Unknown,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -179,6 +122,7 @@ pub struct Action {
     pub corrected: Vec<Corrected>,
     /// Such as `7d`.
     pub valid_for: Option<String>,
+    #[serde(deserialize_with = "lenient")]
     pub objection: Option<Objection>,
     pub passed_over: Option<Takeover>,
 }
@@ -212,13 +156,6 @@ fn amount_rule<'de, D: Deserializer<'de>>(json: D) -> Result<Option<AmountRule>,
     Ok(AmountRule::from_json(&exact_object(json)?))
 }
 
-fn money<'de, D: Deserializer<'de>>(json: D) -> Result<Option<Money>, D::Error> {
-    let fields = exact_object(json)?;
-    let text = |name| fields.get(name).and_then(Value::as_str);
-    let parts = text("amount").and_then(Amount::of_text).zip(text("currency"));
-    Ok(parts.map(|(amount, currency)| Money { currency: currency.to_owned(), amount }))
-}
-
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct Show {
@@ -232,31 +169,6 @@ pub struct Show {
 
 fn known_kind<'de, D: Deserializer<'de>>(json: D) -> Result<Option<ValueKind>, D::Error> {
     Ok(ValueKind::parse(&String::deserialize(json)?))
-}
-
-/// Why actions need an approval. Only that of a threshold has more than its text.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct Reason {
-    pub approval: String,
-    pub text: String,
-    pub tool: Option<String>,
-    pub pointer: Option<String>,
-    pub relation: Option<String>,
-    #[serde(deserialize_with = "exact_if_present")]
-    pub limit: Option<Value>,
-    #[serde(deserialize_with = "exact_if_present")]
-    pub value: Option<Value>,
-    /// The value as money, since feature level 6.
-    #[serde(deserialize_with = "money")]
-    pub money: Option<Money>,
-    /// The limit in the same currency.
-    #[serde(deserialize_with = "money")]
-    pub bound: Option<Money>,
-    /// How many values `value` sums up.
-    pub count: u64,
-    /// False if the value is missing, negative or of another type.
-    pub is_known: bool,
 }
 
 /// A rule of `tools` or `receipts`, with the values of this run.

@@ -92,7 +92,7 @@ pub fn own_part(view: &RunView, titles: &Titles, id: &str) -> Vec<String> {
         sentences.push("You started this run.".to_owned());
     }
     for (step, record) in view.data.all_records().filter(|(_, record)| record.by == id) {
-        let sentence = format!("{}: {} by you.", titles.step(step), record.decision.as_deref().unwrap_or("done"));
+        let sentence = format!("{}: {} by you.", titles.step(step), record.decision.as_str().unwrap_or("done"));
         if !sentences.contains(&sentence) {
             sentences.push(sentence);
         }

@@ -3,26 +3,13 @@
 use std::collections::BTreeMap;
 
 use agentprocess::json::Value;
-use serde::{Deserialize, Serialize};
+use quorate_views::input_file::InputFile;
 
 /// The MCP resource `file-inputs://PROCESS` lists the inputs that are bound as files.
 pub const FILE_INPUTS_SCHEME: &str = "file-inputs://";
 
 /// By the name of the input.
 pub type InputFiles = BTreeMap<String, InputFile>;
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct InputFile {
-    pub id: String,
-    /// A label, never a path.
-    pub name: String,
-    pub content_type: String,
-    pub bytes: u64,
-    pub sha256: String,
-    /// Signed, and valid for a short time.
-    pub url: String,
-}
 
 /// Run data for instructions that people read: each input file has its name in place of its id.
 pub fn with_file_names(mut data: Value, files: &InputFiles) -> Value {

@@ -6,6 +6,7 @@
 //! Do not use serde's `flatten`, `tag` or `untagged` here. They convert the numbers of users to doubles.
 
 pub mod actions;
+mod admin_bodies;
 pub mod allowed;
 mod context;
 mod data;
@@ -15,28 +16,31 @@ pub mod instruction;
 mod journal;
 pub(crate) mod locale;
 pub mod money;
-mod report;
+pub mod report;
 mod run;
 pub mod shown;
-mod tool_calls;
+pub(crate) mod tool_calls;
 pub mod visible;
 
 use std::fmt::Display;
 
 use agentprocess::json::{self, DEPTH_MAX, Object, Value};
+use quorate_views::View;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 pub use actions::Actions;
 pub use context::{ACTIONS_SCHEME, INPUTS_SCHEME, RunContext, own_part};
-pub use data::{Evidence, Question, Record, RunData, StepData, Verdict};
-pub use input_files::{FILE_INPUTS_SCHEME, InputFile, InputFiles, with_file_names};
-pub use journal::{Change, ClosedItem, Comment, Event, EventKind, Journal, NoticeDetails, Replacement};
+pub use data::{RunData, StepData};
+pub use input_files::{FILE_INPUTS_SCHEME, InputFiles, with_file_names};
+pub use journal::{Journal, NoticeDetails};
 pub use locale::Locale;
-pub use report::{Report, Reports, ToolCalls};
+pub use quorate_proto::views::{Change, ClosedItem, Comment, Event, EventKind};
+pub use quorate_views::input_file::InputFile;
+pub use quorate_views::record::{Evidence, Record, StepDecision, Verdict};
+pub use report::Reports;
 pub use run::{Decide, Ended, Escalation, Handoff, Note, Route, Run, RunView, Step, WorkItem};
-pub use tool_calls::ToolCall;
 
 /// Reads a view from anything that writes itself as JSON. The error quotes no value, since it goes to the log.
 pub fn read<T: DeserializeOwned>(json: &impl Display) -> serde_json::Result<T> {
@@ -69,11 +73,12 @@ fn exact_if_present<'de, D: Deserializer<'de>>(json: D) -> Result<Option<Value>,
     exact(json).map(Some)
 }
 
-/// A required field of an object whose other fields say what it is.
-fn field<T: DeserializeOwned>(object: &Object, name: &'static str) -> serde_json::Result<T> {
-    optional_field(object, name)?.ok_or_else(|| serde_json::Error::missing_field(name))
+/// For `deserialize_with`: a part that is a [`View`].
+fn shared<'de, D: Deserializer<'de>, T: View>(json: D) -> Result<T, D::Error> {
+    T::from_json(&exact(json)?).map_err(D::Error::custom)
 }
 
-fn optional_field<T: DeserializeOwned>(object: &Object, name: &str) -> serde_json::Result<Option<T>> {
-    object.get(name).map(read).transpose().map_err(|error| serde_json::Error::custom(format!("{name}: {error}")))
+/// The same for a part whose fields can all be missing.
+fn lenient<'de, D: Deserializer<'de>, T: View + Default>(json: D) -> Result<T, D::Error> {
+    Ok(T::from_json_lenient(&exact(json)?).unwrap_or_default())
 }

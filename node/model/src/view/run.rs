@@ -110,8 +110,10 @@ pub struct Escalation {
     pub note: String,
     pub by: String,
     pub at: String,
+    #[serde(default, deserialize_with = "super::shared")]
     pub check: Option<Verdict>,
     /// The work that the check was unsure about.
+    #[serde(default, deserialize_with = "super::shared")]
     pub candidate: Option<Record>,
 }
 
@@ -134,7 +136,7 @@ impl RunView {
     pub fn file_urls(&self) -> BTreeMap<&str, &str> {
         let records = self.data.all_records().map(|(_, record)| record);
         let candidates = self.work_items.iter().filter_map(WorkItem::candidate);
-        let cited = records.chain(candidates).flat_map(|record| &record.evidence);
+        let cited = records.chain(candidates).flat_map(Record::evidence);
         let inputs = self.input_files.values().map(|file| (file.id.as_str(), file.url.as_str()));
         cited.filter_map(|item| Some((item.reference.as_str(), item.url.as_deref()?))).chain(inputs).collect()
     }

@@ -1,81 +1,67 @@
 //! The calls of outside tools in a run's journal (TOOL-JOURNAL).
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use agentprocess::json::{Object, Value};
-use serde::Deserialize;
+use quorate_proto::money::AmountRule;
+use quorate_proto::tools::CallOutcome;
+use quorate_proto::views::{CallEvent, KnownOutcome, OnRepeat};
 use serde_json::value::RawValue;
 
-use super::actions::{Action, Actions, Objection};
+use super::actions::{Action, Actions, Objection, Show};
 use super::shown::AnyFormat;
 use super::{allowed, exact_object};
 use crate::admin::{ListedCall, RecordedCall};
 
-/// The fields of all events about a call. Each event has some of them.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct ToolCall {
-    /// Its number in the step, if it may write.
-    pub call: u32,
-    /// The number of the action that it proposes or makes.
-    pub action: Option<u32>,
-    pub tool: String,
-    #[serde(deserialize_with = "exact_object")]
-    pub arguments: Object,
-    pub hashed: BTreeMap<String, String>,
-    pub key: String,
-    /// Empty if the bindings had none.
-    #[serde(deserialize_with = "exact_object")]
-    pub rule: Object,
-    pub outcome: Option<String>,
-    pub result: String,
-    pub result_cut: bool,
-    pub reason: String,
-    /// Of the person who has settled it.
-    pub answer: String,
-    pub note: String,
-    pub needs_second_person: bool,
-    /// The pointers of the masked arguments.
-    pub secrets: Vec<String>,
-    /// Only `show`, `amount` and `headline`, from the present rule.
-    pub display: Action,
-}
-
 const RESULT_CHARS_MAX: usize = 200;
 
-impl ToolCall {
-    /// The owner's sentence about it, if the rule has one.
-    pub fn headline(&self, format: AnyFormat<'_>) -> Option<String> {
-        self.display.headline.as_ref()?;
-        Some(allowed::headline_of(&self.tool, &self.arguments, &self.as_actions(), format).to_string())
-    }
+/// The owner's sentence about a call, if the rule has one.
+pub(crate) fn headline(call: &CallEvent, format: AnyFormat<'_>) -> Option<String> {
+    call.display.as_ref()?.headline.as_ref()?;
+    Some(allowed::headline_of(&call.tool, &call.arguments(), &as_actions(call), format).to_string())
+}
 
-    pub fn value_text(&self, pointer: &str, value: &Value, format: AnyFormat<'_>) -> String {
-        allowed::value_text(&self.tool, &self.arguments, pointer, value, &self.as_actions(), format)
-    }
+pub(crate) fn value_text(call: &CallEvent, pointer: &str, value: &Value, format: AnyFormat<'_>) -> String {
+    allowed::value_text(&call.tool, &call.arguments(), pointer, value, &as_actions(call), format)
+}
 
-    pub fn refusal_text(&self, objection: &Objection, format: AnyFormat<'_>) -> String {
-        allowed::refusal_text(&self.tool, &self.arguments, Some(objection), &self.as_actions(), format)
-    }
+pub(crate) fn refusal_text(call: &CallEvent, objection: &Objection, format: AnyFormat<'_>) -> String {
+    allowed::refusal_text(&call.tool, &call.arguments(), Some(objection), &as_actions(call), format)
+}
 
-    fn as_actions(&self) -> Actions {
-        let Self { tool, arguments, secrets, display, .. } = self.clone();
-        Actions { actions: vec![Action { tool, arguments, secrets, ..display }], ..Actions::default() }
+pub(crate) fn as_action(call: &CallEvent) -> Action {
+    let display = call.display.clone().unwrap_or_default();
+    let show = display.show.iter().filter_map(|(pointer, show)| {
+        let quorate_proto::actions::Show { title, currency, minor_units, kind, .. } =
+            quorate_proto::actions::Show::from_json(show.as_object()?);
+        Some((pointer.to_owned(), Show { title, currency, minor_units, kind }))
+    });
+    Action {
+        tool: call.tool.clone(),
+        arguments: call.arguments(),
+        secrets: call.secrets.clone(),
+        show: show.collect(),
+        amount: display.amount.as_ref().and_then(AmountRule::from_json),
+        headline: display.headline,
+        ..Action::default()
     }
+}
 
-    /// Such as "done: R-17". Without a rule of success, nobody knows whether an answer is a refusal.
-    pub fn outcome_text(&self, has_success_rule: bool) -> String {
-        let outcome = match self.outcome.as_deref().unwrap_or("unknown") {
-            "done" if !has_success_rule => "answered",
-            "not_made" => "not made",
-            other => other,
-        };
-        let words = self.result.split_whitespace().collect::<Vec<_>>().join(" ");
-        let start: String = words.chars().take(RESULT_CHARS_MAX).collect();
-        let rest = if self.result_cut || start.len() < words.len() { " …" } else { "" };
-        if start.is_empty() { outcome.to_owned() } else { format!("{outcome}: {start}{rest}") }
-    }
+fn as_actions(call: &CallEvent) -> Actions {
+    Actions { actions: vec![as_action(call)], ..Actions::default() }
+}
+
+/// Such as "done: R-17". Without a rule of success, nobody knows whether an answer is a refusal.
+pub(crate) fn outcome_text(call: &CallEvent, has_success_rule: bool) -> String {
+    let outcome = match call.outcome.get() {
+        Some(CallOutcome::Done) if !has_success_rule => "answered",
+        Some(CallOutcome::NotMade) => "not made",
+        Some(_) | None => call.outcome.as_str().unwrap_or("unknown"),
+    };
+    let words = call.result.as_deref().unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ");
+    let start: String = words.chars().take(RESULT_CHARS_MAX).collect();
+    let rest = if call.result_cut == Some(true) || start.len() < words.len() { " …" } else { "" };
+    if start.is_empty() { outcome.to_owned() } else { format!("{outcome}: {start}{rest}") }
 }
 
 fn argument_name(name: &str) -> String {
@@ -84,18 +70,15 @@ fn argument_name(name: &str) -> String {
 }
 
 /// Such as `shop/refund with amount 48, order "A-17"`. Names and values are JSON where they could pose as other arguments.
-impl fmt::Display for ToolCall {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let shown = self.arguments.iter().map(|(argument, value)| format!("{} {value}", argument_name(argument)));
-        let hidden = self.hashed.keys().map(|argument| format!("{} (only a hash is kept)", argument_name(argument)));
-        let arguments: Vec<_> = shown.chain(hidden).collect();
-        f.write_str(&self.tool)?;
-        if arguments.is_empty() {
-            Ok(())
-        } else {
-            write!(f, " with {}", super::visible::visible(&arguments.join(", ")))
-        }
+pub(crate) fn text(call: &CallEvent) -> String {
+    let shown =
+        call.arguments.iter().flat_map(Object::iter).map(|(name, value)| format!("{} {value}", argument_name(name)));
+    let hidden = call.hashed.iter().map(|(name, _)| format!("{} (only a hash is kept)", argument_name(name)));
+    let arguments: Vec<_> = shown.chain(hidden).collect();
+    if arguments.is_empty() {
+        return call.tool.clone();
     }
+    format!("{} with {}", call.tool, super::visible::visible(&arguments.join(", ")))
 }
 
 /// The name and the JSON of each argument. Invisible characters are escaped, so that no value can look like another.
@@ -119,12 +102,14 @@ fn argument_texts(json_text: &RawValue, hashed: &BTreeMap<String, String>) -> Ve
 impl ListedCall {
     /// Why it was refused, for people. A call from before feature level 6 has only the message for its agent.
     pub fn refusal_text(&self, format: AnyFormat<'_>) -> Option<String> {
-        let objection = self.objection.as_ref().and_then(|json| serde_json::from_str(json.get()).ok());
-        let Some(objection) = objection else { return self.reason.clone() };
-        let display = self.display.as_ref().and_then(|json| serde_json::from_str(json.get()).ok()).unwrap_or_default();
-        let call =
-            ToolCall { tool: self.tool.clone(), arguments: self.argument_values(), display, ..ToolCall::default() };
-        Some(call.refusal_text(&objection, format))
+        let Some(objection) = &self.objection else { return self.reason.clone() };
+        let call = CallEvent {
+            tool: self.tool.clone(),
+            arguments: Some(self.argument_values()),
+            display: self.display.clone(),
+            ..CallEvent::default()
+        };
+        Some(refusal_text(&call, objection, format))
     }
 
     /// With all digits of their numbers.
@@ -144,38 +129,57 @@ impl RecordedCall {
         argument_texts(&self.arguments, &self.hashed)
     }
 
+    pub fn has_failed(&self) -> bool {
+        KnownOutcome::parse(&self.outcome) == Some(KnownOutcome::Failed)
+    }
+
+    pub fn is_unknown(&self) -> bool {
+        KnownOutcome::parse(&self.outcome) == Some(KnownOutcome::Unknown)
+    }
+
+    pub fn has_reached_tool(&self) -> bool {
+        KnownOutcome::parse(&self.outcome) != Some(KnownOutcome::NotMade)
+    }
+
+    /// Whether the same call is made again after a return or a rework.
+    pub fn is_made_again(&self) -> bool {
+        OnRepeat::parse(&self.on_repeat) == Some(OnRepeat::Made)
+    }
+
     /// What is known, in sentences.
     pub fn outcome_text(&self) -> &'static str {
-        match self.outcome.as_str() {
-            "done" | "answered" | "happened" if self.freed => "It was made, and a person has allowed a second effect.",
+        match KnownOutcome::parse(&self.outcome) {
+            Some(KnownOutcome::Done | KnownOutcome::Answered | KnownOutcome::Happened) if self.freed => {
+                "It was made, and a person has allowed a second effect."
+            }
             _ if self.freed => "A person has said that it did not happen.",
-            "running" => "It is under way.",
-            "not_made" => "It did not reach the tool.",
-            "failed" => "It failed. It may still have had an effect.",
-            "done" => "It is done.",
-            "answered" => "The tool has answered.",
-            "happened" => "A person has said that it happened.",
-            "made_by_hand" => "A person has made it by hand.",
+            Some(KnownOutcome::Running) => "It is under way.",
+            Some(KnownOutcome::NotMade) => "It did not reach the tool.",
+            Some(KnownOutcome::Failed) => "It failed. It may still have had an effect.",
+            Some(KnownOutcome::Done) => "It is done.",
+            Some(KnownOutcome::Answered) => "The tool has answered.",
+            Some(KnownOutcome::Happened) => "A person has said that it happened.",
+            Some(KnownOutcome::MadeByHand) => "A person has made it by hand.",
             _ if self.announced_at.is_some() => {
                 "Another cluster, such as this one before a restore, may have made it. Look for its arguments, too: a run that the \
                  restore has lost had another key."
             }
-            _ => "Nobody knows whether it took effect.",
+            Some(KnownOutcome::Unknown) | None => "Nobody knows whether it took effect.",
         }
     }
 
     /// Whether a return or a rejection at this step lets agents ask for the call again.
     pub fn can_come_again(&self, step: &str) -> bool {
-        self.outcome != "not_made" && (self.step == step || self.reworked_by.iter().any(|approval| approval == step))
+        self.has_reached_tool() && (self.step == step || self.reworked_by.iter().any(|approval| approval == step))
     }
 
     /// What becomes of the same call after a return or a rework, in sentences.
     pub fn repeat_text(&self) -> &'static str {
-        match self.on_repeat.as_str() {
-            "recorded" => "It is not made again. The agent gets its recorded result.",
-            "skipped" => "It is skipped, and is not made again.",
-            "refused" => "It is refused until an owner says whether it happened.",
-            _ => "It is made again.",
+        match OnRepeat::parse(&self.on_repeat) {
+            Some(OnRepeat::Recorded) => "It is not made again. The agent gets its recorded result.",
+            Some(OnRepeat::Skipped) => "It is skipped, and is not made again.",
+            Some(OnRepeat::Refused) => "It is refused until an owner says whether it happened.",
+            Some(OnRepeat::Made) | None => "It is made again.",
         }
     }
 }

@@ -1,13 +1,14 @@
 //! Exports for auditors: the record of a run, and the audit log.
 
-use agentprocess::json::{self, Object, Value};
+use agentprocess::json::Object;
 use quorate_env::object_storage::LineStream;
-use quorate_model::admin::{AuditItemPage, AuditKeys, AuditPageQuery, AuditQuery, PageQuery, read_time};
+use quorate_model::admin::{AuditItem, AuditItemPage, AuditKeys, AuditPageQuery, AuditQuery, PageQuery, read_time};
+use quorate_proto::views::{AuditEntry, Origin};
 use quorate_proto::{Code, RunId};
 use quorate_statemachine::catalog::read::AuditRow;
-use quorate_statemachine::shard::audit::set_client;
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::store::Fatal;
+use quorate_views::Fields;
 
 use super::record::item;
 use super::{Auditor, OperationError, Operations};
@@ -52,7 +53,7 @@ impl Operations {
         let search =
             AuditSearch { since: range.since, until: range.until, about, text: query.text.unwrap_or_default() };
         let page = self.api.audit_page(&caller.org, &search, query.after.as_deref(), (limit, show)).await?;
-        let items = page.entries.into_iter().map(|entry| serde_json::from_str(&for_page(entry).to_string()));
+        let items = page.entries.iter().map(AuditItem::read);
         let items =
             items.collect::<Result<_, _>>().map_err(|error| Fatal(format!("an entry of the audit log: {error}")))?;
         Ok(AuditItemPage { items, next: page.next, searched_to: page.read_to.map(|time| time.to_string()) })
@@ -62,16 +63,6 @@ impl Operations {
     pub async fn audit_keys(&self, _: &Auditor) -> Result<AuditKeys, OperationError> {
         Ok(AuditKeys { keys: self.api.audit_keys().await? })
     }
-}
-
-/// On a page, `key` is always the number of a signing key.
-fn for_page(mut entry: Object) -> Object {
-    if entry.get("tool").is_some()
-        && let Some(key) = entry.remove("key")
-    {
-        entry.set("idempotencyKey", key);
-    }
-    entry
 }
 
 fn range(query: &AuditQuery) -> Result<AuditRange, OperationError> {
@@ -108,14 +99,8 @@ fn read_hash(text: &str) -> Option<[u8; 32]> {
 
 /// An operator's change of the catalog, as the audit log shows it.
 fn show(row: AuditRow) -> Object {
-    let client = row.client.clone();
-    let text = serde_json::to_vec(&item(row)).unwrap_or_default();
-    let mut shown = Object::new();
-    if let Ok(Value::Object(fields)) = json::parse(&text, 8) {
-        for (name, value) in fields.into_iter().filter(|(_, value)| !value.is_null()) {
-            shown.set(name, value);
-        }
-    }
-    set_client(&mut shown, &client);
+    let from = Origin::of(&row.client);
+    let mut shown = item(row).to_entry();
+    AuditEntry { from, ..AuditEntry::default() }.write_fields(&mut shown);
     shown
 }

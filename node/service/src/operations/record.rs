@@ -2,6 +2,7 @@
 
 use quorate_model::admin::{PageQuery, RecordItem, RecordPage};
 use quorate_proto::catalog::NodeCommand;
+use quorate_proto::views::AuditAct;
 use quorate_statemachine::catalog::read::{self, AuditRow};
 use quorate_statemachine::catalog::rows::AuditAction;
 
@@ -69,7 +70,7 @@ pub(super) fn item(row: AuditRow) -> RecordItem {
         AuditAction::DeletionResumed => "deletion_resumed",
         AuditAction::ErasureRequested { run, reason } => {
             (item.run, item.reason) = (Some(run.to_string()), Some(reason));
-            "erasure_requested"
+            AuditAct::ErasureRequested.as_str()
         }
         AuditAction::VersionRetired { version } => {
             item.version = Some(version);

@@ -127,7 +127,7 @@ impl Operations {
         let mut query = UnsettledQuery::default();
         for _ in 0..PAGES_MAX {
             let (steps, next) = self.api.unsettled_calls(caller, &query).await?;
-            for call in steps.iter().flat_map(|step| &step.calls).filter(|call| call.outcome != "failed") {
+            for call in steps.iter().flat_map(|step| &step.calls).filter(|call| !call.has_failed()) {
                 if call.announced_at.is_some() || Timestamp::parse(&call.at) <= Some(restore.at) {
                     tasks.add(RestoreTask::new(Kind::SettleCalls, Some(&call.process)));
                 }

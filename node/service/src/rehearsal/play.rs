@@ -4,7 +4,7 @@ use agentprocess::time::Timestamp;
 use agentprocess::{Check, Document, EvidenceKind, truncate_for_issue};
 use quorate_model::rehearsal::{Move, MoveKind, PlayedVerdict, Turn};
 use quorate_model::sentence::{quantity, title};
-use quorate_model::view::{Change, RunView, WorkItem};
+use quorate_model::view::{Change, Record, RunView, WorkItem};
 use quorate_proto::controls::Controls;
 use quorate_proto::shard::{Action, Decide, Decision, Evidence, FileCheck, ShardCommand, Submission, Token, Write};
 use quorate_proto::{Caller, Code, Reply};
@@ -265,7 +265,7 @@ fn decide(item: &WorkItem, decision: Decision) -> (Caller, Action) {
 
 /// Without an output, the state machine takes the work that the check escalated. It needs the evidence (CHK-CANDIDATE).
 fn candidate(item: Option<&WorkItem>) -> Submission {
-    let given = item.and_then(WorkItem::candidate).into_iter().flat_map(|record| &record.evidence);
+    let given = item.and_then(WorkItem::candidate).into_iter().flat_map(Record::evidence);
     let cited = given
         .map(|item| evidence(if item.is_file() { EvidenceKind::File } else { EvidenceKind::Link }, &item.reference));
     Submission { output: None, evidence: Some(cited.collect()), summary: None, next: None, reason: None }

@@ -18,6 +18,7 @@ use quorate_statemachine::shard::head::Head;
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::{actions, audit, read};
 use quorate_statemachine::store::{Fatal, MemoryStore, Read as _};
+use quorate_views::Fields;
 
 use super::Stop;
 use crate::api::Settings;
@@ -129,7 +130,7 @@ impl Shard {
             let part = audit::journal_part(&self.store, &self.machine.definitions, ORG, RUN, first)?;
             let part = part.ok_or_else(no_run)?;
             for (_, change) in (first..=revision).zip(&part.changes) {
-                changes.push(view::read(change).map_err(|error| Fatal(error.to_string()))?);
+                changes.push(Change::read_fields(change).map_err(|error| Fatal(error.to_string()))?);
             }
             next = part.next;
         }

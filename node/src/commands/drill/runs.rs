@@ -3,11 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use agentprocess::json::Object;
 use anyhow::{Context as _, ensure};
 use futures_util::future::join_all;
+use quorate_audit::record::SignatureLine;
 use quorate_cli::output::suggestion::suggest;
 use quorate_model::admin::{ClusterStatus, Draft, RunPage, VersionPage};
+use quorate_proto::views::{Change, EventKind};
 use quorate_proto::{RunId, ShardedId};
+use quorate_views::{Lenient, View};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -167,10 +171,13 @@ pub(super) fn events(record: &str) -> Result<Vec<String>, CallError> {
     let incomplete = || CallError::Unknown("the record is incomplete".to_owned());
     let (mut names, mut is_signed) = (Vec::new(), false);
     for line in record.lines() {
-        let line: Value = serde_json::from_str(line).map_err(|_| incomplete())?;
-        let held = line["events"].as_array().into_iter().flatten().filter(|event| event["what"] == "event_held");
-        names.extend(held.filter_map(|event| event["name"].as_str().map(str::to_owned)));
-        is_signed = line["signature"].is_string();
+        let line = Object::from_json_text(line.as_bytes()).map_err(|_| incomplete())?;
+        for event in Change::read_lenient(&line).events {
+            if let EventKind::EventHeld(held) = event.kind {
+                names.push(held.name);
+            }
+        }
+        is_signed = SignatureLine::read_lenient(&line).signature.is_some();
     }
     if is_signed { Ok(names) } else { Err(incomplete()) }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_proto::EventName;
+use quorate_proto::views::EventKind;
 use serde_json::{Value, json};
 
 use super::player::{MIRA, OPS, Player};
@@ -123,7 +123,7 @@ fn count_facts(key: &str, value: &Value, facts: &mut BTreeMap<String, usize>) {
 #[tokio::test]
 async fn each_holder_value_note_and_verdict_of_the_signed_record_is_in_the_print_and_in_runs_show() {
     let mut player = Player::new().await;
-    let mut unseen: BTreeSet<_> = EventName::ALL.iter().map(|name| name.as_str()).collect();
+    let mut unseen: BTreeSet<_> = EventKind::TAGS.iter().copied().collect();
     // It needs an evaluator that does not answer.
     unseen.remove("check_ended");
     // These need bindings.

@@ -1,13 +1,13 @@
 //! What stands above the button of an approval: what approving does, why it is needed, and objections. A question whose
 //! return can release calls has the same.
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Object;
 use quorate_model::admin::ErrorDetails;
 use quorate_model::view::allowed::Allowed;
 use quorate_model::view::shown::Named;
-use quorate_model::view::{Actions, Change};
+use quorate_model::view::{Actions, Change, Event, EventKind};
 use quorate_proto::actions::ActionsOf;
-use quorate_proto::{Caller, EventName, WorkItemId};
+use quorate_proto::{Caller, WorkItemId};
 use quorate_service::api::Names;
 
 use crate::Web;
@@ -68,15 +68,14 @@ impl Approval {
 }
 
 /// Leaves the proposals of a long list out of an approval's story, since its sheet has them all.
-pub(super) fn read_changes(mut changes: Vec<Object>, item: &Item) -> Result<Vec<Change>, PageError> {
-    let is_proposal = |change: &Object| {
-        let Some([Value::Object(event)]) = change.get("events").and_then(Value::as_array) else { return false };
-        event.get("what").and_then(Value::as_str) == Some(EventName::ActionProposed.as_str())
-    };
+pub(super) fn read_changes(changes: &[Object], item: &Item) -> Result<Vec<Change>, PageError> {
+    let mut changes = changes.iter().map(read_view).collect::<Result<Vec<Change>, _>>()?;
+    let is_proposal =
+        |change: &Change| matches!(change.events[..], [Event { kind: EventKind::ActionProposed { .. }, .. }]);
     if item.view.kind == "approve" && changes.iter().filter(|change| is_proposal(change)).count() > TOLD_PROPOSALS_MAX {
         changes.retain(|change| !is_proposal(change));
     }
-    changes.iter().map(read_view).collect()
+    Ok(changes)
 }
 
 /// The caller with what her page has shown. `None` unless that was all that approving does.
@@ -107,7 +106,7 @@ pub(super) async fn unseen(
         return Ok(None);
     }
     let journal = web.api.last_changes(&visitor.caller, run.id()?, None).await?;
-    let changes = read_changes(journal.changes, item)?;
+    let changes = read_changes(&journal.changes, item)?;
     let names = web.names(&visitor.caller.org).await;
     let present = objections(&standing, &changes, &item.view.step_id, &visitor.caller.id, &names);
     let is_new = present.iter().any(|objection| !posted.all("objection").contains(&objection.mark));

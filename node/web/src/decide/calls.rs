@@ -104,8 +104,8 @@ impl Call {
 fn needs_answer(call: &RecordedCall, all: &RunCalls, run: &Run) -> bool {
     let is_escalated = run.view.work_items.iter().any(|item| item.step_id == call.step && item.is_escalated());
     let is_retried =
-        all.calls.iter().any(|other| other.key == call.key && other.call > call.call && other.outcome != "not_made");
-    call.unsettled || (call.outcome == "failed" && !call.freed && is_escalated && !is_retried)
+        all.calls.iter().any(|other| other.key == call.key && other.call > call.call && other.has_reached_tool());
+    call.unsettled || (call.has_failed() && !call.freed && is_escalated && !is_retried)
 }
 
 pub(super) fn hold_up(calls: &RunCalls, run: &Run, item: &Item) -> bool {

@@ -67,8 +67,8 @@ pub(super) fn since(reader: &Reader, seen: &str) -> Vec<StepChanges> {
 /// What steps did differently since the last decision of this person. Without one, since the last rejection.
 pub(super) fn since_last_look(reader: &Reader, person: &str) -> Option<(&'static str, Vec<StepChanges>)> {
     let data = &reader.view.data;
-    let own = data.all_records().filter(|(_, record)| record.decision.is_some() && record.by == person);
-    let rejections = data.records().filter(|(_, record)| record.decision.as_deref() == Some("rejected"));
+    let own = data.all_records().filter(|(_, record)| record.decision.is_present() && record.by == person);
+    let rejections = data.records().filter(|(_, record)| record.has_decision(view::StepDecision::Rejected));
     let (since, at) = match own.map(|(_, record)| &record.at).max() {
         Some(at) => ("Since your last decision", at),
         None => ("Since it was sent back", rejections.map(|(_, record)| &record.at).max()?),
@@ -103,24 +103,24 @@ fn compare(reader: &Reader, step: &Step, before: Option<&view::Record>, now: Opt
 /// Marks a file that has the name of one in the `earlier` record, but other content.
 fn file_label(reader: &Reader, file: &view::Evidence, earlier: Option<&view::Record>) -> String {
     let name = reader.evidence_name(file);
-    let earlier = earlier.iter().flat_map(|record| &record.evidence);
+    let earlier = earlier.iter().flat_map(|record| record.evidence());
     let hashes: Vec<_> = earlier.filter(|old| reader.evidence_name(old) == name).map(|old| &old.sha256).collect();
     let is_new = !hashes.is_empty() && !hashes.contains(&&file.sha256);
     format!("{name}{}", if is_new { " (new content)" } else { "" })
 }
 
 fn rows(reader: &Reader, step: &Step, record: &view::Record, earlier: Option<&view::Record>) -> Vec<(String, String)> {
-    let files: Vec<_> = record.evidence.iter().map(|item| file_label(reader, item, earlier)).collect();
+    let files: Vec<_> = record.evidence().iter().map(|item| file_label(reader, item, earlier)).collect();
     let declared = step.work().map(|work| work.output.clone()).unwrap_or_default();
     let mut rows: Vec<_> =
-        reader.data(&declared, &record.output).into_iter().map(|datum| (datum.label, datum.text)).collect();
-    let questions = record.check.iter().flat_map(|check| &check.questions);
+        reader.data(&declared, &record.output()).into_iter().map(|datum| (datum.label, datum.text)).collect();
+    let questions = record.check.get().into_iter().flat_map(|check| check.questions);
     let verdicts: Vec<_> = questions.map(|question| format!("{}: {}", question.result_text(), question.ask)).collect();
     let words = record.note.as_deref().or(record.summary.as_deref()).unwrap_or_default();
     let others = [
         ("Evidence", files.join("\n")),
         ("Check", verdicts.join("\n")),
-        ("Decision", record.decision.as_deref().map(title).unwrap_or_default()),
+        ("Decision", record.decision.as_str().map(title).unwrap_or_default()),
         ("In words", if matches!(step.kind, StepKind::Agent(_)) { plain(words) } else { words.to_owned() }),
         ("Route", record.next.as_deref().map(|next| reader.clock.titles.step(next)).unwrap_or_default()),
     ];

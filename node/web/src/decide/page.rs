@@ -5,6 +5,7 @@ use askama::Template;
 use quorate_model::admin::RunCalls;
 use quorate_model::bindings::holds_calls;
 use quorate_model::story::{Story, Wording};
+use quorate_model::view::StepDecision;
 use quorate_model::view::own_part;
 use quorate_service::api::FileInfos;
 use uuid::Uuid;
@@ -159,7 +160,7 @@ impl Page {
         let RunCalls { mut calls, omitted: omitted_calls, .. } = calls?;
         calls.retain(|call| call.can_come_again(&step.id));
         let standing = standing?;
-        let changes = read_changes(journal?.changes, item)?;
+        let changes = read_changes(&journal?.changes, item)?;
         let mut approval = Approval::read(web, visitor, item, &standing, &changes, &names).await;
         let proposal = Proposal::new((run, item), &mut approval, &standing, &posted);
         let actions = if item.view.is_escalated() { CallList::of_run(web, visitor, id, None).await? } else { None };
@@ -267,7 +268,7 @@ impl Page {
             .view
             .data
             .all_records()
-            .all(|(_, record)| record.by != visitor.caller.id || record.decision.as_deref() == Some("rejected"));
+            .all(|(_, record)| record.by != visitor.caller.id || record.has_decision(StepDecision::Rejected));
         if has_only_rejected && run.view.run.started_by != visitor.caller.id {
             self.own_part.clear();
         }
@@ -293,7 +294,7 @@ impl Page {
 
     /// For templates: whether a return or a rework would do that.
     fn makes_calls_again(&self) -> bool {
-        self.calls.iter().any(|call| call.found.on_repeat == "made")
+        self.calls.iter().any(|call| call.found.is_made_again())
     }
 
     /// For templates.

@@ -9,6 +9,7 @@ use quorate_model::view::{Actions, Change, shown};
 use quorate_proto::WorkItemId;
 use quorate_proto::question::Answer;
 use quorate_service::api::Names;
+use quorate_views::held_call::HeldCallInputs;
 
 use super::together::Target;
 use crate::Web;
@@ -27,7 +28,7 @@ const CELL_MAX: usize = 2000;
 const CALL_ROWS_MAX: usize = 40;
 pub(super) const CALL_BYTES_MAX: u64 = 64 << 10;
 /// The inputs that the table shows of a call that a gateway holds.
-const HELD_INPUTS: [&str; 3] = ["earlier", "agent_reason", "requester"];
+const HELD_INPUTS: [&str; 3] = [HeldCallInputs::EARLIER, HeldCallInputs::AGENT_REASON, HeldCallInputs::REQUESTER];
 
 pub(super) struct Row {
     pub(super) id: WorkItemId,
@@ -119,7 +120,7 @@ impl Row {
 fn data(run: &Run, clock: &Clock) -> (Vec<(String, String)>, Sums) {
     let (mut cells, mut sums) = (Vec::<(String, String)>::new(), Sums::new(clock.locale));
     let outputs = run.version.process.steps.iter().filter_map(|step| {
-        Some((Some(&step.id), &step.work()?.output, &run.view.data.step(&step.id)?.record.as_ref()?.output))
+        Some((Some(&step.id), &step.work()?.output, run.view.data.step(&step.id)?.record.as_ref()?.output.as_ref()?))
     });
     // The other inputs of a held call repeat its arguments, with their secrets.
     let mut inputs = Object::new();

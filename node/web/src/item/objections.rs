@@ -43,8 +43,9 @@ pub(crate) fn objections(
             ));
         }
         let mut of_step = change.events.iter().filter(|event| event.step.as_deref() == Some(step));
-        is_before_item |= of_step.any(|event| matches!(event.kind, EventKind::ItemOpened { .. }));
-        let is_decision = |kind: &EventKind| matches!(kind, EventKind::Completed(record) if record.decision.is_some());
+        is_before_item |= of_step.any(|event| matches!(event.kind, EventKind::WorkItemOpened { .. }));
+        let is_decision =
+            |kind: &EventKind| matches!(kind, EventKind::Completed(it) if it.record.decision.is_present());
         if is_before_item && change.events.iter().any(|event| is_decision(&event.kind)) {
             has_all = true;
             break;

@@ -238,9 +238,15 @@ fn data(data: &RunData, clock: &Clock) -> Vec<(String, String)> {
     };
     let mut all = rows("inputs", &data.inputs);
     for (step, record) in data.records() {
-        all.extend(rows(&format!("steps.{step}.output"), &record.output));
-        let texts = [("summary", &record.summary), ("decision", &record.decision), ("note", &record.note)];
-        all.extend(texts.into_iter().filter_map(|(name, text)| Some((format!("steps.{step}.{name}"), text.clone()?))));
+        all.extend(rows(&format!("steps.{step}.output"), &record.output()));
+        let texts = [
+            ("summary", record.summary.as_deref()),
+            ("decision", record.decision.as_str()),
+            ("note", record.note.as_deref()),
+        ];
+        all.extend(
+            texts.into_iter().filter_map(|(name, text)| Some((format!("steps.{step}.{name}"), text?.to_owned()))),
+        );
     }
     all
 }

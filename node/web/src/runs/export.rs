@@ -137,8 +137,8 @@ fn data_cells(view: &RunView, versions: &Versions, names: &Names, clock: &Clock)
     let mut cells = field_cells("inputs", &view.data.inputs, versions.get(version).map(|row| &row.process.inputs));
     for (step, record) in view.data.records() {
         let declared = versions.step(version, step).and_then(Step::work).map(|work| &work.output);
-        cells.extend(field_cells(&format!("steps.{step}.output"), &record.output, declared));
-        if let Some(decision) = &record.decision {
+        cells.extend(field_cells(&format!("steps.{step}.output"), &record.output(), declared));
+        if let Some(decision) = record.decision.as_str() {
             let at = local_time(&record.at, clock).unwrap_or_default();
             let note = record.note.as_deref().map(|note| ("note", csv_cell(note)));
             let parts = [("decision", csv_cell(decision)), ("by", csv_cell(&names.of(&record.by))), ("at", at)];

@@ -39,10 +39,10 @@ fn taken(process: &Process, changes: &[Change]) -> BTreeSet<(String, String)> {
             match (&event.kind, is_parallel) {
                 (EventKind::Completed(_), _) | (EventKind::Passed, true) => from = Some(step),
                 (EventKind::Joined, _) => taken.extend(edge("join")),
-                (EventKind::Passed | EventKind::Reached, false) | (EventKind::Blocked { .. }, _) => {
+                (EventKind::Passed | EventKind::Reached { .. }, false) | (EventKind::Blocked { .. }, _) => {
                     taken.extend(edge(step));
                 }
-                (EventKind::Reached, true) => {
+                (EventKind::Reached { .. }, true) => {
                     taken.extend(edge(step));
                     from = Some(step);
                 }

@@ -11,7 +11,6 @@ use quorate_proto::FeatureLevels;
 use quorate_proto::question::{Question, StopCause};
 use quorate_proto::tools::ToolCall;
 
-use super::in_claim::{set_list, texts};
 use super::make;
 use super::plan::{Action, ActionRow, Plan};
 use super::state::State;
@@ -56,7 +55,8 @@ pub(crate) fn record(
             StopCause::Limit { name, .. } => Some(name),
             StopCause::Announcement { .. } => None,
         });
-        set_list(rule, "stoppedBy", texts(limits.collect::<BTreeSet<_>>()));
+        let limits: BTreeSet<_> = limits.cloned().collect();
+        rule.stopped_by = (!limits.is_empty()).then(|| Vec::from_iter(limits)).into();
     }
     let call = new.record(change, Some(reference.to_owned()))?;
     ActionRow { call: Some(call), ..action.row }.store(change, number);

@@ -5,12 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::json::{Object, Value, canonical};
 use agentprocess::truncate_for_issue;
 use quorate_proto::tools::{ToolRule, ToolRules};
+use quorate_proto::views::{self, AttributedAmendment, Replacement};
+use quorate_views::{Raw, View};
 
 use super::context::{Context, RecordedAmendment};
 use super::plan::{Action, Plan};
 use crate::shard::run::event::{Amendment, Correction};
 use crate::shard::run::gates::Facts;
-use crate::shard::tools::view::numbers;
+use crate::shard::tools::timeline::numbers;
 use crate::store::Fatal;
 
 impl Correction {
@@ -20,19 +22,25 @@ impl Correction {
 }
 
 impl Amendment {
-    pub(crate) fn add_to(&self, fields: &mut Object) {
-        let replaced = self.replaced.iter().map(|(old, new)| {
-            let mut pair = Object::new();
-            pair.set("action", u64::from(*old)).set("by", u64::from(*new));
-            Value::from(pair)
-        });
-        fields.set("item", u64::from(self.item)).set("leftOut", numbers(&self.left_out));
-        fields.set("replaced", replaced.collect::<Vec<_>>()).set("note", self.note.as_str());
-        if let Some(correction) = &self.correction {
-            let mut inner = Object::new();
-            correction
-                .add_values(inner.set("action", u64::from(correction.action)).set("tool", correction.tool.as_str()));
-            fields.set("correction", inner);
+    pub(crate) fn view(&self) -> views::Amendment {
+        let replaced = self.replaced.iter().map(|(old, new)| Replacement { action: (*old).into(), by: (*new).into() });
+        let correction =
+            self.correction.clone().map(|Correction { action, tool, pointer, from, to }| views::Correction {
+                action: action.into(),
+                tool,
+                pointer,
+                from: Raw::new(from),
+                to: Raw::new(to),
+                ..views::Correction::default()
+            });
+        let left_out = numbers(&self.left_out);
+        views::Amendment {
+            item: self.item,
+            left_out,
+            replaced: replaced.collect(),
+            note: self.note.clone(),
+            correction,
+            voided: None,
         }
     }
 
@@ -42,10 +50,9 @@ impl Amendment {
             Some(Correction { action, tool, pointer, .. }) => {
                 format!("Corrected {pointer} of action {action}, of {tool}.")
             }
-            None => format!(
-                "Left out the actions {}.",
-                truncate_for_issue(&Value::from(numbers(&self.left_out)).to_string())
-            ),
+            None => {
+                format!("Left out the actions {}.", truncate_for_issue(&self.left_out.clone().into_json().to_string()))
+            }
         }
     }
 }
@@ -94,10 +101,13 @@ impl Round {
         let since = completions.map(|completion| completion.at.revision).min().unwrap_or(u64::MAX);
         let mut round = Self::default();
         for recorded in context.recorded_amendments(facts)?.iter().filter(|it| (since..=until).contains(&it.revision)) {
-            let mut fields = Object::new();
-            fields.set("by", recorded.by.as_str()).set("at", recorded.at.to_string());
-            recorded.amendment.add_to(fields.set("approval", facts.process.steps[recorded.approval].id.as_str()));
-            round.amendments.push(fields.into());
+            let shown = AttributedAmendment {
+                by: recorded.by.clone(),
+                at: recorded.at.to_string(),
+                approval: facts.process.steps[recorded.approval].id.clone(),
+                amendment: recorded.amendment.view(),
+            };
+            round.amendments.push(shown.into_json());
             round.add(recorded);
         }
         Ok(round)

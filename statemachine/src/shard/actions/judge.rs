@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::StepIndex;
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Value;
 use quorate_proto::actions::ActionRule;
 use quorate_proto::checks::Check;
 use quorate_proto::condition::{Relation, at, split_need_path};
@@ -14,6 +14,7 @@ use quorate_proto::controls::Need;
 use quorate_proto::reading::Finding;
 use quorate_proto::tiers::Tier;
 use quorate_proto::tools::{ToolCall, ToolRules};
+use quorate_proto::views::Reason;
 use quorate_proto::{FeatureLevels, codec};
 use sha2::{Digest, Sha256};
 
@@ -31,14 +32,6 @@ pub(crate) struct Judgement {
     /// Why no action of the queue may be made.
     pub(crate) violations: Vec<Violation>,
     pub(crate) reasons: Vec<Reason>,
-}
-
-/// Why an approval is needed.
-pub(crate) struct Reason {
-    pub(crate) approval: String,
-    pub(crate) text: String,
-    /// The parts of a threshold, so that pages can show its amounts.
-    pub(crate) details: Object,
 }
 
 /// The arguments of one tool's actions.
@@ -128,9 +121,9 @@ fn violations(facts: Facts<'_>, tool: &str, rule: &ActionRule, calls: &Calls) ->
 }
 
 fn reasons(facts: Facts<'_>, tool: &str, rule: &ActionRule, tier: &Tier, calls: &Calls) -> Result<Vec<Reason>, Fatal> {
-    let reason = |text, details| Reason { approval: tier.approval.clone(), text, details };
+    let reason = |text, details| Reason { approval: tier.approval.clone(), text, ..details };
     if !tier.has_threshold() {
-        return Ok(vec![reason(format!("Each call of {tool} needs it."), Object::new())]);
+        return Ok(vec![reason(format!("Each call of {tool} needs it."), Reason::default())]);
     }
     let mut found = Vec::new();
     for check in &tier.needed_if.0 {
@@ -146,11 +139,11 @@ fn reasons(facts: Facts<'_>, tool: &str, rule: &ActionRule, tier: &Tier, calls: 
     if let Some(amount) = rule.amount.as_ref().filter(|_| found.is_empty())
         && let Err(doubt) = amount.totals(&calls.queued.iter().collect::<Vec<_>>())
     {
-        found.push(reason(format!("{} in {tool} {doubt}.", amount.at), Object::new()));
+        found.push(reason(format!("{} in {tool} {doubt}.", amount.at), Reason::default()));
     }
     // Otherwise an agent could answer a rejection with a smaller amount, and nobody would see it.
     if facts.process.step_index(&tier.approval).map_or(Ok(false), |approval| has_decided(facts, approval))? {
-        found.push(reason("A person has decided about the actions of this run before.".to_owned(), Object::new()));
+        found.push(reason("A person has decided about the actions of this run before.".to_owned(), Reason::default()));
     }
     Ok(found)
 }

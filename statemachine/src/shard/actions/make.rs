@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Value;
 use quorate_proto::FeatureLevels;
 use quorate_proto::actions::ActionRule;
 use quorate_proto::question::{Answer, EarlierEffect, EarlierEffects, Question, QuestionKind};
 use quorate_proto::tools::{CallOutcome, ToolCall, ToolRule, ToolRules, Try};
+use quorate_proto::views::RecordedRule;
+use quorate_views::Raw;
 
 use super::comparison::Comparison;
 use super::plan::{Action, ActionRow, Plan, Progress};
@@ -295,16 +297,16 @@ pub(crate) fn new_call(
 ) -> Result<NewCall, Fatal> {
     let rule = rules.rule(&change.process().steps[step].id, &call.tool).and_then(|it| Some((it, it.action()?)));
     let (rule, of_action) = rule.ok_or_else(|| Fatal("an action has passed without a rule".to_owned()))?;
-    let mut recorded_rule = rule.to_json();
+    let mut recorded_rule = RecordedRule { bound: rule.view(), ..RecordedRule::default() };
     // `audit reconcile` finds the amount and its unit by it.
     if of_action.show.values().all(|show| show.currency.is_none()) {
-        recorded_rule.remove("show");
+        recorded_rule.bound.show = Raw::default();
     }
-    recorded_rule.set("action", u64::from(action.number));
+    recorded_rule.action = Raw::new(action.number.into());
     let is_approved = add_approvals(change, rules, plan, of_action, action, &mut recorded_rule)?;
     // `audit verify` must read the arguments as the shard did.
     if of_action.checks().next().is_some() && read::feature_level(change.store)? >= FeatureLevels::MONEY {
-        recorded_rule.set("level", u64::from(FeatureLevels::MONEY));
+        recorded_rule.level = Raw::new(FeatureLevels::MONEY.into());
     }
     debug_assert!(!State::of(Facts::of(change), &action.row)?.is_finished(), "an action begins twice");
     let mut row = CallRow::new(change, step, rules, &call, Some(Try { number: 1, is_program: false }), by)?;
@@ -320,20 +322,20 @@ fn add_approvals(
     plan: &Plan,
     rule: &ActionRule,
     action: &Action,
-    recorded: &mut Object,
+    recorded: &mut RecordedRule,
 ) -> Result<bool, Fatal> {
     let facts = Facts::of(change);
     let given = tiers::given(facts, plan, rule, action.number)?;
     if let Some((first, further)) = given.split_first() {
-        recorded.set("approvedIn", *first);
+        recorded.approved_in = Raw::new((*first).to_owned());
         if !further.is_empty() {
-            recorded.set("alsoApprovedIn", further.iter().copied().map(Value::from).collect::<Vec<_>>());
+            recorded.also_approved_in = Raw::new(further.iter().copied().map(str::to_owned).collect());
         }
     }
     if rule.is_tiered() {
         let needed = judge::needed_approvals(facts, rules, plan, action.row.made_in as StepIndex)?;
         let own = needed.into_iter().filter(|approval| rule.tier(approval).is_some());
-        recorded.set("neededApprovals", own.map(Value::from).collect::<Vec<_>>());
+        recorded.needed_approvals = Raw::new(own.collect());
     }
     Ok(!given.is_empty())
 }

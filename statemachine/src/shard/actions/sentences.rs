@@ -1,11 +1,13 @@
 //! Says what a check has found. Journals store these sentences, so other words need a new feature level.
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Value;
 use agentprocess::truncate_for_issue;
 use quorate_proto::checks::{Check, VALUES_MAX};
 use quorate_proto::condition::{Comparison, for_people};
 use quorate_proto::money::{Money, by_currency};
 use quorate_proto::reading::Finding;
+use quorate_proto::views::Reason;
+use quorate_views::Raw;
 
 use crate::shard::tools::objection::Violation;
 
@@ -24,8 +26,7 @@ impl Judged<'_> {
         let name = self.check.pointer.rsplit('/').find(|part| *part != "*").unwrap_or_default().replace('_', " ");
         let total = if self.finding.count > 1 { "total " } else { "" };
         let for_people = format!("The rule requires that the {total}{name} {}.", self.predicate());
-        let mut details = self.details();
-        details.set("text", for_people.as_str());
+        let details = Reason { text: for_people.clone(), ..self.details() };
         Violation { text, for_people, details }
     }
 
@@ -39,20 +40,20 @@ impl Judged<'_> {
     }
 
     /// The parts of the reason, so that pages can show them in the reader's format.
-    pub(super) fn details(&self) -> Object {
+    pub(super) fn details(&self) -> Reason {
         let Self { tool, check, operand, finding } = self;
-        let mut details = Object::new();
-        details.set("tool", *tool).set("pointer", check.pointer.as_str()).set("relation", check.relation.name());
-        details.set("limit", operand.clone().filter(|_| !check.compares_money())).set("value", finding.value.clone());
-        details.set("count", finding.count as u64).set("isKnown", finding.holds.is_some());
-        for (name, money) in [("money", &finding.money), ("bound", &finding.bound)] {
-            if let Some(Money { currency, amount }) = money {
-                let mut fields = Object::new();
-                fields.set("amount", amount.to_number().as_str()).set("currency", currency.as_str());
-                details.set(name, fields);
-            }
+        Reason {
+            tool: Some((*tool).to_owned()),
+            pointer: Some(check.pointer.clone()),
+            relation: Some(check.relation.name().to_owned()),
+            limit: Raw::new(operand.clone().filter(|_| !check.compares_money()).into()),
+            value: Raw::new(finding.value.clone().into()),
+            count: Some(finding.count as u64),
+            is_known: Some(finding.holds.is_some()),
+            money: finding.money.clone(),
+            bound: finding.bound.clone(),
+            ..Reason::default()
         }
-        details
     }
 
     /// Such as "The sum of /amount in shop/refund is €120.00".

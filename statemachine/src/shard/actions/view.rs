@@ -10,6 +10,7 @@ use quorate_proto::limits::period_text;
 use quorate_proto::money::AmountRule;
 use quorate_proto::question::Question;
 use quorate_proto::tools::{ToolCall, ToolRule, ToolRules};
+use quorate_views::View as _;
 
 use super::amend::Amendable;
 use super::context::Context;
@@ -33,8 +34,8 @@ use crate::shard::run::head::StepState;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::read;
+use crate::shard::tools::conceal;
 use crate::shard::tools::masking::Secrets;
-use crate::shard::tools::{self, conceal};
 use crate::store::{Fatal, Read};
 
 /// The field with what the limits know about the actions of an open approval.
@@ -326,7 +327,7 @@ impl<'a> View<'a> {
             }
             fields.set("action", u64::from(*number)).set("state", name);
             fields.set("proposedIn", proposed_in.as_str()).set("madeIn", made_in.as_str());
-            set_list(&mut fields, "needs", tools::view::numbers(&needs));
+            set_list(&mut fields, "needs", needs.iter().copied().map(u32::into_json).collect());
             set_list(&mut fields, "correctable", texts(correctable));
             set_list(&mut fields, "corrected", self.round.corrections_of(*number));
             if let Some(Takeover { by, at }) = takeover {
@@ -393,10 +394,9 @@ impl<'a> View<'a> {
             lists.iter().flat_map(|(_, list)| &list.actions).map(|(_, made_in)| *made_in).collect();
         let mut all = Vec::new();
         for made_in in steps.into_iter().filter(|_| self.bytes_left.is_some()) {
-            for mut reason in judge::judgement(facts, &self.rules, &self.plan, made_in as StepIndex)?.reasons {
+            for reason in judge::judgement(facts, &self.rules, &self.plan, made_in as StepIndex)?.reasons {
                 if approval.is_none_or(|approval| approval == reason.approval) {
-                    reason.details.set("approval", reason.approval).set("text", reason.text);
-                    all.push(Value::from(reason.details));
+                    all.push(reason.into_json());
                 }
             }
         }

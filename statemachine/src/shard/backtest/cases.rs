@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use agentprocess::json::{Object, Value};
 use agentprocess::{Process, StepIndex};
 use quorate_proto::tools::ToolCall;
+use quorate_proto::views::CallEvent;
 use quorate_proto::{Claim, RunId, RunRevision};
+use quorate_views::{Fields, Raw, record};
 
-use crate::shard::audit::step_id;
 use crate::shard::read;
 use crate::shard::run::advance::position;
 use crate::shard::run::data::{self, set_if_some};
@@ -15,7 +16,8 @@ use crate::shard::run::event::{Event, JournalRow, Record, ToolEvent, WorkRecord}
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::submission::blind;
-use crate::shard::tools::view::add_details;
+use crate::shard::timeline::step_id;
+use crate::shard::tools::timeline::call_event;
 use crate::shard::view;
 use crate::store::{Fatal, Read};
 
@@ -72,8 +74,9 @@ pub(crate) fn of_step(
         blind::hide_in_view(&hidden, &mut claim);
         let beside = process.steps.iter().zip(&then.steps).filter(|(other, state)| state.is_open() && other.id != id);
         let mut result =
-            data::record(&Record::Work(WorkRecord { check: None, ..work }), "", claimed.revision.at, &journal)?;
-        for name in ["by", "at", "evidence"] {
+            data::record(&Record::Work(WorkRecord { check: None, ..work }), "", claimed.revision.at, &journal)?
+                .into_object();
+        for name in [record::Record::BY, record::Record::AT, record::Record::EVIDENCE] {
             result.remove(name);
         }
         let mut case = Object::new();
@@ -190,7 +193,7 @@ impl Try {
             ToolEvent::Begun { number, .. } => Some(*number),
             ToolEvent::Ended { number, .. } => {
                 if let Some((_, call)) = self.calls.iter_mut().find(|(begun, _)| *begun == Some(*number)) {
-                    add_details(call, event);
+                    call_event(event.clone()).write_fields(call);
                 }
                 return;
             }
@@ -216,9 +219,8 @@ impl Try {
         };
         if self.calls.len() < CALLS_MAX {
             let mut call = Object::new();
-            add_details(call.set("mayWrite", number.is_some()), event);
-            call.remove("key");
-            call.remove("rule");
+            let shown = CallEvent { key: String::new(), rule: Raw::default(), ..call_event(event.clone()) };
+            shown.write_fields(call.set("mayWrite", number.is_some()));
             self.calls.push((number, call));
         }
     }

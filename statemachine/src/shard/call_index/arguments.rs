@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use agentprocess::json::Value;
 use quorate_proto::tools::{ToolCall, ToolRules};
 use quorate_proto::{FeatureLevels, codec};
+use quorate_views::held_call::HeldCallInputs;
 
 use crate::shard::actions::context::Context;
 use crate::shard::actions::secrets;
@@ -89,7 +90,7 @@ fn settle_held_call(change: &Change, rules: &ToolRules, tool: &str, writes: &mut
     if !stored.is_some_and(|row| row.is_provisional && row.pointers.contains_key(tool)) {
         return Ok(());
     }
-    let arguments = data::inputs(&change.journal)?.remove("arguments").unwrap_or(Value::Null);
+    let arguments = data::inputs(&change.journal)?.remove(HeldCallInputs::ARGUMENTS).unwrap_or(Value::Null);
     let mut row = SecretsRow::default();
     row.add(tool, &arguments, &secret_pointers(change, rules, tool, &arguments)?);
     if row.pointers.is_empty() {

@@ -6,11 +6,12 @@
 use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
-use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::controls::Need;
 use quorate_proto::question::{Answer, QuestionKind};
+use quorate_proto::views::{AuditEntry, CallConsent, RecordedRule};
 use quorate_proto::{FeatureLevels, share_name};
+use quorate_views::Raw;
 
 use crate::shard::actions::plan::Plan;
 use crate::shard::people::four_eyes;
@@ -44,7 +45,7 @@ enum Subject {
 
 impl Consents {
     /// For a call that begins now with this recorded rule.
-    pub(super) fn of(change: &Change, step: u32, rule: Option<&Object>) -> Result<Self, Fatal> {
+    pub(super) fn of(change: &Change, step: u32, rule: Option<&RecordedRule>) -> Result<Self, Fatal> {
         let facts = Facts::of(change);
         let has_level = read::feature_level(change.store)? >= FeatureLevels::EFFECTS;
         let mut all = approvals(change, step, rule)?;
@@ -59,9 +60,7 @@ impl Consents {
         let approving =
             all.iter().filter(|consent| !matches!(consent.to, Subject::Answer(_)) || is_of_requester(consent));
         let mut approvers: BTreeSet<_> = approving.map(|consent| consent.by.clone()).collect();
-        for name in ["allowedBy", "alsoAllowedBy"] {
-            approvers.extend(rule.into_iter().flat_map(|rule| texts(rule, name)).map(str::to_owned));
-        }
+        approvers.extend(rule.into_iter().flat_map(RecordedRule::overriders).map(str::to_owned));
         let mut found = Self::of_approvers(change, approvers)?;
         found.is_by_requester |= all.iter().any(is_of_requester);
         found.all = has_level.then_some(all);
@@ -84,36 +83,27 @@ impl Consents {
         self.approvers.iter().chain(self.all.iter().flatten().map(|consent| &consent.by)).collect()
     }
 
-    pub(super) fn add_to(&self, entry: &mut Object) {
-        entry.set("approvedBy", self.approvers.iter().cloned().map(Value::from).collect::<Vec<_>>());
-        entry.set("samePerson", self.is_by_requester);
-        if let Some(all) = &self.all {
-            entry.set("consents", all.iter().map(Consent::to_json).collect::<Vec<_>>());
-        }
+    pub(super) fn add_to(&self, entry: &mut AuditEntry) {
+        entry.approved_by = Raw::new(self.approvers.iter().cloned().collect());
+        entry.same_person = Some(self.is_by_requester);
+        entry.consents = self.all.as_ref().map(|all| all.iter().map(Consent::view).collect()).into();
     }
 }
 
 impl Consent {
-    fn to_json(&self) -> Value {
-        let names = |kinds: &[QuestionKind]| kinds.iter().map(|kind| kind.as_str().into()).collect::<Vec<Value>>();
+    fn view(&self) -> CallConsent {
         let (question, answer, approval) = match &self.to {
-            Subject::Approval(id) => (names(&[QuestionKind::Approval]), Answer::Approve, Some(id)),
-            Subject::Renewal(id) => (names(&[QuestionKind::ExpiredApproval]), Answer::Return, Some(id)),
-            Subject::Answer(stored) => (names(&stored.question), stored.answer, None),
+            Subject::Approval(id) => (vec![QuestionKind::Approval], Answer::Approve, Some(id)),
+            Subject::Renewal(id) => (vec![QuestionKind::ExpiredApproval], Answer::Return, Some(id)),
+            Subject::Answer(stored) => (stored.question.clone(), stored.answer, None),
         };
-        let mut fields = Object::new();
-        fields.set("by", self.by.as_str()).set("at", self.at.to_string());
-        fields.set("question", question).set("answer", answer.as_str());
-        if let Some(id) = approval {
-            fields.set("approval", id.as_str());
-        }
-        fields.into()
+        CallConsent { by: self.by.clone(), at: self.at.to_string(), question, answer, approval: approval.cloned() }
     }
 }
 
 /// The answers that have let this call begin, and all those of the requester.
-fn answers(facts: Facts<'_>, waivers: &Waivers, step: u32, rule: Option<&Object>) -> Vec<Consent> {
-    let action = rule.and_then(|rule| rule.get("action")?.as_u64());
+fn answers(facts: Facts<'_>, waivers: &Waivers, step: u32, rule: Option<&RecordedRule>) -> Vec<Consent> {
+    let action = rule.and_then(|rule| rule.action.get());
     let attempt = facts.head.steps[step as StepIndex].history.len();
     let mut found = Vec::new();
     for (stored, granted) in waivers.answers().filter(|(stored, _)| stored.step == step) {
@@ -130,15 +120,20 @@ fn answers(facts: Facts<'_>, waivers: &Waivers, step: u32, rule: Option<&Object>
 }
 
 /// The ids of the approvals that the recorded rule of a call names. That of an action counts only if it has shown the action.
-pub(super) fn named_approvals(rule: &Object) -> BTreeSet<&str> {
-    let first = if rule.get("action").is_some() { "approvedIn" } else { "approval" };
-    texts(rule, first).chain(texts(rule, "alsoApprovedIn")).collect()
+pub(super) fn named_approvals(rule: &RecordedRule) -> BTreeSet<&str> {
+    let mut ids: BTreeSet<_> = rule.also_approved_in.texts().collect();
+    if rule.action.is_present() {
+        ids.extend(rule.approved_in.texts());
+    } else {
+        ids.extend(rule.bound.approval.texts());
+    }
+    ids
 }
 
-fn approvals(change: &Change, step: u32, rule: Option<&Object>) -> Result<Vec<Consent>, Fatal> {
+fn approvals(change: &Change, step: u32, rule: Option<&RecordedRule>) -> Result<Vec<Consent>, Fatal> {
     let facts = Facts::of(change);
     let mut ids = rule.map(named_approvals).unwrap_or_default();
-    if rule.is_none_or(|rule| rule.get("action").is_none()) {
+    if rule.is_none_or(|rule| !rule.action.is_present()) {
         let gate = change.gates()?.get(&facts.process.steps[step as StepIndex].id);
         ids.extend(gate.into_iter().flatten().flat_map(Need::ids));
     }
@@ -158,21 +153,20 @@ fn approvals(change: &Change, step: u32, rule: Option<&Object>) -> Result<Vec<Co
 }
 
 /// The last renewal of each tier of an action's rule.
-fn renewals(facts: Facts<'_>, waivers: &Waivers, step: u32, rule: Option<&Object>) -> Result<Vec<Consent>, Fatal> {
-    let Some(rule) = rule.filter(|rule| rule.get("valid_for").is_some()) else { return Ok(Vec::new()) };
-    let tiers = rule.get("approvals").and_then(Value::as_object).into_iter().flat_map(Object::iter);
+fn renewals(
+    facts: Facts<'_>,
+    waivers: &Waivers,
+    step: u32,
+    rule: Option<&RecordedRule>,
+) -> Result<Vec<Consent>, Fatal> {
+    let Some(rule) = rule.filter(|rule| rule.bound.valid_for.is_some()) else { return Ok(Vec::new()) };
+    let tiers = rule.bound.approvals.get().unwrap_or_default();
     let mut found = Vec::new();
-    for id in tiers.map(|(id, _)| id).chain(texts(rule, "approval")) {
+    for id in tiers.iter().map(|(id, _)| id).chain(rule.bound.approval.texts()) {
         for (_, renewal) in waivers.renewals(facts, id)?.into_iter().filter(|(own, _)| *own == step) {
             let consent = |by: &String| Consent { by: by.clone(), at: renewal.at, to: Subject::Renewal(id.to_owned()) };
             found.extend(renewal.by.iter().map(consent));
         }
     }
     Ok(found)
-}
-
-/// A field with one text, or with a list of them.
-fn texts<'a>(rule: &'a Object, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
-    let values = rule.get(name).map(|value| value.as_array().unwrap_or(std::slice::from_ref(value)));
-    values.unwrap_or_default().iter().filter_map(Value::as_str)
 }

@@ -8,7 +8,9 @@ use agentprocess::StepIndex;
 use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
 use quorate_proto::call_list::CallFacet;
-use quorate_proto::{EventName, RunId, codec};
+use quorate_proto::views::{Answered, AuditAct, AuditEntry, CallEvent};
+use quorate_proto::{RunId, codec};
+use quorate_views::{Fields, Raw};
 
 use super::consents::Consents;
 use super::rows::{ListedCall, Standing};
@@ -20,7 +22,7 @@ use crate::shard::run::event::{Event, JournalRow, ToolEvent};
 use crate::shard::run::head::Head;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::read;
-use crate::shard::tools::{CallRow, conceal, view};
+use crate::shard::tools::{CallRow, conceal, timeline};
 use crate::store::{Fatal, Read};
 
 /// An event of a journal, with what its entry needs.
@@ -35,7 +37,7 @@ pub(super) struct NewEntry<'a> {
     /// Only of a call that begins.
     pub(super) consents: Consents,
     /// From [`answer_of_requester`].
-    pub(super) answered: Option<Object>,
+    pub(super) answered: Option<Answered>,
     /// The words by which the call is found.
     pub(super) terms: BTreeSet<String>,
 }
@@ -74,21 +76,22 @@ impl NewEntry<'_> {
             (None, ToolEvent::Refused { call, .. }) => &call.tool,
             (None, _) => return false,
         };
-        let mut fields = Object::new();
-        fields.set("at", self.at.to_string()).set("by", self.by).set("what", view::name(self.event).as_str());
-        fields.set("run", head.run.to_string()).set("process", head.process.as_str());
-        fields.set("step", change.process().steps[self.step as StepIndex].id.as_str()).set("tool", tool.as_str());
-        if let Some((number, call)) = call_number(self.event).zip(self.call) {
-            fields.set("call", u64::from(number)).set("key", call.key());
-        }
-        if head.test {
-            fields.set("mode", "test");
-        }
-        if let Some(answered) = &self.answered {
-            fields.set("answered", answered.clone());
-        }
-        self.add_details(head, &mut fields);
-        writes.put(&Key::CallEntry { run: head.run, revision: self.revision }, codec::encode(&fields));
+        let numbered = call_number(self.event).zip(self.call);
+        let mut entry = AuditEntry {
+            at: self.at.to_string(),
+            by: Some(self.by.to_owned()),
+            run: head.run.to_string(),
+            process: head.process.clone(),
+            step: change.process().steps[self.step as StepIndex].id.clone(),
+            tool: Some(tool.clone()),
+            call: numbered.map(|(number, _)| number.into()).into(),
+            key: numbered.map(|(_, call)| call.key()),
+            mode: head.test.then(|| "test".to_owned()),
+            answered: self.answered.clone(),
+            ..AuditEntry::default()
+        };
+        self.add_details(head, &mut entry);
+        writes.put(&Key::CallEntry { run: head.run, revision: self.revision }, codec::encode(&entry.into_object()));
         if matches!(self.event, ToolEvent::Begun { .. } | ToolEvent::MadeByHand { .. } | ToolEvent::Refused { .. }) {
             let agent = self.call.filter(|call| call.is_announced()).map_or(self.by, |call| &call.by);
             let mut facets = vec![
@@ -105,28 +108,37 @@ impl NewEntry<'_> {
         true
     }
 
-    fn add_details(&self, head: &Head, fields: &mut Object) {
-        if let ToolEvent::Begun { rule, .. } | ToolEvent::MadeByHand { rule, .. } = self.event {
-            view::add_rule(fields, rule.as_ref());
-            self.consents.add_to(fields.set("requester", head.started_by.as_str()));
+    fn add_details(&self, head: &Head, entry: &mut AuditEntry) {
+        let what = if let ToolEvent::Begun { rule, .. } | ToolEvent::MadeByHand { rule, .. } = self.event {
+            entry.rule = Raw::stored(rule.as_ref());
+            let rule = entry.rule.get().unwrap_or_default();
+            entry.action = rule.action;
+            entry.announced_at = rule.announced_at;
+            entry.requester = Some(head.started_by.clone());
+            self.consents.add_to(entry);
+            if matches!(self.event, ToolEvent::Begun { .. }) { AuditAct::CallBegun } else { AuditAct::CallMadeByHand }
         } else if let ToolEvent::Refused { .. } = self.event {
-            fields.set("requester", head.started_by.as_str());
+            entry.requester = Some(head.started_by.clone());
+            AuditAct::CallRefused
         } else if let ToolEvent::Ended { result, .. } = self.event {
-            fields.set("outcome", result.outcome.as_str());
+            entry.outcome = Raw::new(result.outcome);
+            AuditAct::CallEnded
         } else if let ToolEvent::Settled { settlement, needs_second_person, .. } = self.event {
-            fields.set("answer", settlement.answer.as_str()).set("needsSecondPerson", *needs_second_person);
-        }
+            entry.answer = Raw::new(settlement.answer);
+            entry.needs_second_person = Some(*needs_second_person);
+            AuditAct::CallSettled
+        } else {
+            AuditAct::CallFreed
+        };
+        entry.what = Raw::new(what);
     }
 }
 
 /// The requester's answer to a question about calls, without its note. It can count as her approval, so it must outlast an erasure.
-pub(super) fn answer_of_requester(head: &Head, row: &JournalRow) -> Option<Object> {
+pub(super) fn answer_of_requester(head: &Head, row: &JournalRow) -> Option<Answered> {
     row.events.iter().find_map(|event| {
         let Event::Answered { answer, .. } = event else { return None };
-        let mut fields = Object::new();
-        for_auditors::add_answer(&mut fields, head, &answer.0);
-        fields.remove("note");
-        answer.0.is_by_requester.then_some(fields)
+        answer.0.is_by_requester.then(|| Answered { note: None, ..for_auditors::answer(head, &answer.0, None) })
     })
 }
 
@@ -134,9 +146,9 @@ pub(super) fn answer_of_requester(head: &Head, row: &JournalRow) -> Option<Objec
 pub(super) fn store_answer(change: &Change, by: &str, revision: u64, row: &JournalRow, writes: &mut WriteBatch) {
     let head = &change.head;
     let Some(answered) = answer_of_requester(head, row) else { return };
-    let mut fields = audit::subject(head, change.process(), row);
-    fields.set("by", by).set("answered", answered);
-    writes.put(&Key::CallEntry { run: head.run, revision }, codec::encode(&fields));
+    let entry =
+        AuditEntry { by: Some(by.to_owned()), answered: Some(answered), ..audit::subject(head, change.process(), row) };
+    writes.put(&Key::CallEntry { run: head.run, revision }, codec::encode(&entry.into_object()));
 }
 
 /// Whether a journal row can have an entry.
@@ -159,32 +171,25 @@ pub(crate) fn add_fields(
     let Some((_, event)) = tool_event(row) else { return Ok(()) };
     let Some(stored) = read::row::<Object>(store, &Key::CallEntry { run, revision })? else { return Ok(()) };
     // The journal has the answer with its note.
-    for (name, value) in stored.into_iter().filter(|(name, _)| name != "answered") {
+    for (name, value) in stored.into_iter().filter(|(name, _)| name != AuditEntry::ANSWERED) {
         fields.set(name, value);
     }
-    if let ToolEvent::Begun { call, .. } = event {
-        view::add_call(fields, call);
-    } else if let ToolEvent::MadeByHand { call, reference, .. } = event {
-        view::add_call(fields, call).set("result", reference.as_str());
-    } else if let ToolEvent::Refused { call, reason } = event {
-        view::add_call(fields, call).set("reason", reason.as_str());
-        if let Some(objection) = details_of(row, EventName::RefusalExplained) {
-            fields.set("objection", objection);
-        }
-    } else if let ToolEvent::Ended { result, .. } = event {
-        fields.set("result", conceal::shortened(result.clone()).text);
+    let mut content = AuditEntry::default();
+    if let ToolEvent::Begun { .. } | ToolEvent::MadeByHand { .. } | ToolEvent::Refused { .. } = event {
+        let CallEvent { arguments, hashed, result, reason, .. } = timeline::call_event(event.clone());
+        let hashed = Some(hashed).filter(|hashed| !hashed.is_empty());
+        content = AuditEntry { arguments: arguments.into(), hashed: hashed.into(), result, reason, ..content };
     }
+    if let ToolEvent::Refused { .. } = event {
+        content.objection = Raw::stored(row.events.iter().find_map(objection));
+    } else if let ToolEvent::Ended { result, .. } = event {
+        content.result = Some(conceal::shortened(result.clone()).text);
+    }
+    content.write_fields(fields);
     Ok(())
 }
 
-/// The fields of a row's first event about tools with this name.
-pub(super) fn details_of(row: &JournalRow, name: EventName) -> Option<Object> {
-    row.events.iter().find_map(|event| {
-        let Event::Tool { event, .. } = event else { return None };
-        (view::name(event) == name).then(|| {
-            let mut fields = Object::new();
-            view::add_details(&mut fields, event);
-            fields
-        })
-    })
+fn objection(event: &Event) -> Option<&Object> {
+    let Event::Tool { event, .. } = event else { return None };
+    if let ToolEvent::Explained { objection } = &**event { Some(objection) } else { None }
 }

@@ -4,6 +4,7 @@
 //! people of each entry. Since feature level 6, any other process keeps the entries without them.
 
 use agentprocess::json::{Object, Value};
+use quorate_proto::views::{AuditEntry, CallConsent, RecordedRule};
 use quorate_proto::{FeatureLevels, RunId, codec};
 
 use super::entries;
@@ -19,7 +20,14 @@ const ANONYMOUS: [u8; 1] = [1];
 /// Replaces each identity id.
 const PLACEHOLDER: &str = "erased";
 /// The fields with identity ids, in an entry, in its rule and in its consents.
-const IDENTITIES: [&str; 5] = ["by", "requester", "approvedBy", "allowedBy", "alsoAllowedBy"];
+const IDENTITIES: [&str; 6] = [
+    AuditEntry::BY,
+    AuditEntry::REQUESTER,
+    AuditEntry::APPROVED_BY,
+    RecordedRule::ALLOWED_BY,
+    RecordedRule::ALSO_ALLOWED_BY,
+    CallConsent::BY,
+];
 
 /// For a run that an operator erases: lets its entries outlast it.
 pub(crate) fn keep_entries(store: &mut dyn Store, head: &Head) -> Result<(), Fatal> {
@@ -50,11 +58,11 @@ pub(crate) fn entry(store: &dyn Read, run: RunId, revision: u64) -> Result<Optio
         return Ok(None);
     }
     let mut fields: Object = read::row(store, &Key::CallEntry { run, revision })?.unwrap_or_default();
-    fields.set("erased", true);
+    fields.set(AuditEntry::ERASED, true);
     if is_anonymous(store, run)? {
         // A long run is deleted in several steps, so the row can still have its people.
         anonymize(&mut fields);
-        fields.set("anonymous", true);
+        fields.set(AuditEntry::ANONYMOUS, true);
     }
     Ok(Some(fields))
 }
@@ -80,10 +88,10 @@ pub fn anonymize(fields: &mut Object) {
             *value = PLACEHOLDER.into();
         }
     }
-    if let Some(Value::Object(rule)) = fields.get_mut("rule") {
+    if let Some(Value::Object(rule)) = fields.get_mut(AuditEntry::RULE) {
         anonymize(rule);
     }
-    if let Some(Value::Array(consents)) = fields.get_mut("consents") {
+    if let Some(Value::Array(consents)) = fields.get_mut(AuditEntry::CONSENTS) {
         for consent in consents {
             if let Value::Object(consent) = consent {
                 anonymize(consent);

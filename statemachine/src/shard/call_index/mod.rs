@@ -18,7 +18,9 @@ pub mod rows;
 use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
+use quorate_proto::views::RecordedRule;
 use quorate_proto::{FeatureLevels, RunId};
+use quorate_views::Lenient;
 
 use self::consents::Consents;
 use self::rows::{ListedCall, Standing};
@@ -58,7 +60,7 @@ pub(crate) fn update(
         return Ok(false);
     }
     let consents = if let ToolEvent::Begun { rule, .. } | ToolEvent::MadeByHand { rule, .. } = event {
-        Consents::of(change, step, rule.as_ref())?
+        Consents::of(change, step, rule.as_ref().map(RecordedRule::read_lenient).as_ref())?
     } else {
         Consents::default()
     };

@@ -9,7 +9,9 @@ use std::collections::btree_map::Entry;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::call_list::{CallFacet, CallFilter, CallKey};
+use quorate_proto::views::{AuditEntry, CallListFields};
 use quorate_proto::{Page, RunId, ShardedId, WorkListItem};
+use quorate_views::{Fields, Lenient};
 
 use super::entries;
 use super::rows::ListedCall;
@@ -20,7 +22,6 @@ use crate::shard::run::data::value_bytes;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
-use crate::shard::tools::announced::ANNOUNCED_AT;
 use crate::shard::tools::masking::SecretsByRun;
 use crate::shard::tools::{self, conceal, for_people, view};
 use crate::store::{Fatal, Read};
@@ -78,8 +79,10 @@ pub(crate) fn page(
         }
         let mut call = show(store, next)?;
         secrets.get(store, next.run)?.hide(&mut call);
-        if let Some(process) = call.get("objection").and(call.get("process")).and_then(Value::as_str) {
-            for_people::add_display(&tools::rules(store, org, process)?, &mut call);
+        let entry = AuditEntry::read_lenient(&call);
+        if let Some(tool) = entry.tool.filter(|_| entry.objection.is_present()) {
+            let display = for_people::display(&tools::rules(store, org, &entry.process)?, &entry.step, &tool);
+            CallListFields { display, ..CallListFields::default() }.write_fields(&mut call);
         }
         let item = Value::from(call);
         let size = value_bytes(&item);
@@ -120,17 +123,19 @@ fn show(store: &dyn Read, CallKey { run, revision, .. }: CallKey) -> Result<Obje
     let journal = Journal::new(store, run);
     let mut fields = Object::new();
     entries::add_fields(store, run, revision, &journal.row(revision)?, &mut fields)?;
-    fields.remove("what");
-    fields.remove("rule");
-    let by = fields.remove("by");
-    // The agent that has met an announcement has not made that call.
-    let agent = if fields.get(ANNOUNCED_AT).is_some() { Some(SERVER.into()) } else { by };
-    fields.set("agent", agent).set("outcome", standing.outcome.as_str());
-    if let Some(recorded) = standing.recorded {
-        fields.set("result", conceal::shortened(view::result(&journal, recorded)?).text);
+    let AuditEntry { by, announced_at, .. } = AuditEntry::read_lenient(&fields);
+    for name in [AuditEntry::WHAT, AuditEntry::RULE, AuditEntry::BY] {
+        fields.remove(name);
     }
-    if let Some(settled) = standing.settled {
-        fields.set("settledBy", journal.with_row(settled, |row| row.by.clone())?);
-    }
+    let result = standing.recorded.map(|recorded| view::result(&journal, recorded)).transpose()?;
+    let listed = CallListFields {
+        // The agent that has met an announcement has not made that call.
+        agent: if announced_at.is_present() { Some(SERVER.to_owned()) } else { by },
+        outcome: standing.outcome.as_str().to_owned(),
+        result: result.map(|result| conceal::shortened(result).text),
+        settled_by: standing.settled.map(|settled| journal.with_row(settled, |row| row.by.clone())).transpose()?,
+        display: None,
+    };
+    listed.write_fields(&mut fields);
     Ok(fields)
 }

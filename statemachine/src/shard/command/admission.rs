@@ -1,6 +1,5 @@
 //! The last check before a call is recorded: the limits across runs, and its announcement.
 
-use agentprocess::json::Value;
 use agentprocess::time::Span;
 use quorate_proto::limits::Clearance;
 use quorate_proto::question::Question;
@@ -37,11 +36,9 @@ pub(super) fn begin(
 ) -> CommandResult {
     match admission::of(&change, call.rules(&change.head.process)?, &new, token.number, clearance)? {
         CallAdmission::Begin(mut allowed_by) => {
-            if let Some((rule, last)) = new.rule.as_mut().zip(allowed_by.pop()) {
-                rule.set("allowedBy", last);
-                if !allowed_by.is_empty() {
-                    rule.set("alsoAllowedBy", allowed_by.into_iter().map(Value::from).collect::<Vec<_>>());
-                }
+            if let Some(rule) = &mut new.rule {
+                rule.allowed_by = allowed_by.pop();
+                rule.also_allowed_by = allowed_by;
             }
             new.row.details.gateway = call.caller().gateway().map(str::to_owned);
             let key = new.row.key();

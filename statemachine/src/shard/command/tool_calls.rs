@@ -5,6 +5,7 @@ use quorate_proto::limits::Clearance;
 use quorate_proto::question::Question;
 use quorate_proto::shard::Token;
 use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, ToolRule, Try};
+use quorate_proto::views::RecordedRule;
 use quorate_proto::{CallerKind, Code, FeatureLevels, Grant, Refusal, Reply};
 
 use super::{Call, CommandResult};
@@ -158,7 +159,8 @@ fn begin(call: &Call, token: &Token, asked: Asked, clearance: &Clearance) -> Com
     debug_assert!(gates::lacking_at(&change, step)?.is_empty(), "a call begins although its gate is closed");
     debug_assert!(!row.is_secret || asked.call.arguments.is_empty(), "a secret argument gets into the journal");
     let tool = row.tool.clone();
-    let rule = rules.rule(&change.process().steps[step].id, &tool).map(ToolRule::to_json);
+    let rule = rules.rule(&change.process().steps[step].id, &tool);
+    let rule = rule.map(|rule| RecordedRule { bound: rule.view(), ..RecordedRule::default() });
     let new = NewCall { calls, row, call: asked.call, rule, is_approved: false };
     super::admission::begin(call, change, token, new, clearance, |change, _| {
         receipts::record_if_due(change, run_rules, step, Some(&tool))?;

@@ -10,7 +10,9 @@ use quorate_proto::call_state::CallNews;
 use quorate_proto::codec::{self, Named};
 use quorate_proto::limits::{LateUse, UseId};
 use quorate_proto::tools::{ToolCall, ToolRule};
+use quorate_proto::views::RecordedRule;
 use quorate_proto::{FeatureLevels, RunId};
+use quorate_views::Lenient;
 
 use super::demand::{BoundLimit, short_hash};
 use crate::shard::actions::plan::{Action, Plan};
@@ -80,7 +82,8 @@ pub(super) fn identity_by_hand(run: RunId, action: u32) -> String {
 
 /// Whether `unless_approved` exempts the call with this recorded rule.
 pub(super) fn is_approved(rule: &Object) -> bool {
-    rule.get("approvedIn").is_some() || rule.get("allowedBy").is_some()
+    let rule = RecordedRule::read_lenient(rule);
+    rule.approved_in.is_present() || rule.allowed_by.is_some()
 }
 
 fn count(change: &mut Change, step: StepIndex, counted: &Counted<'_>) -> Result<(), Fatal> {

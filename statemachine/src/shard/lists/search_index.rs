@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::{FeatureLevels, RunId, RunsKey};
+use quorate_views::held_call::HeldCallInputs;
 
 use super::call_terms;
 use super::search_terms::input_terms;
@@ -96,7 +97,7 @@ pub fn input_rows(org: &str, place: RunsKey, inputs: &Object, level: u32) -> imp
 /// The arguments of a held call can have secrets. The others are indexed with its proposal.
 pub(crate) fn without_arguments(inputs: &Object) -> Object {
     let mut rest = inputs.clone();
-    rest.remove("arguments");
+    rest.remove(HeldCallInputs::ARGUMENTS);
     rest
 }
 

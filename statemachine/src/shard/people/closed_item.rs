@@ -3,19 +3,20 @@
 use agentprocess::json::Object;
 use quorate_proto::WorkItemId;
 use quorate_proto::question::Answer;
+use quorate_proto::views::ClosedItem;
+use quorate_views::Fields;
 
-use crate::shard::audit::{act, step_id};
-use crate::shard::run::data::set_if_some;
+use crate::shard::audit::act;
 use crate::shard::run::event::{Event, Record, ToolEvent};
 use crate::shard::run::fold::{begin, fold};
 use crate::shard::run::head::{Head, Pointer};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::read;
+use crate::shard::timeline::step_id;
 use crate::store::{Fatal, Read};
 
-/// Who closed a work item, when and how. `what` is the name of the act in the audit log, or `withdrawn` if nobody decided.
-/// `None` if the item is open, or the organization has no such item.
+/// The [`ClosedItem`]. `None` if the item is open, or the organization has no such item.
 pub fn closed_item(
     store: &dyn Read,
     definitions: &Definitions,
@@ -38,15 +39,18 @@ pub fn closed_item(
             }
             let open = head.as_ref().and_then(|head| head.open_item(item.number)).map(|(step, _)| step);
             if let (Some(step), None) = (step, open) {
-                let mut fields = Object::new();
-                fields.set("at", row.at.to_string()).set("by", row.by.as_str());
                 let is_approved = matches!(event, Event::Completed { record: Record::Approved { .. }, .. });
                 let (answer, said) = row.events.iter().find_map(special_answer).filter(|_| !is_approved).unzip();
-                fields.set("what", answer.unwrap_or_else(|| act(event).map_or("withdrawn", |(what, _)| what)));
+                let what = answer.unwrap_or_else(|| act(event).map_or("withdrawn", |(what, _)| what.as_str()));
                 let step = u32::try_from(step).ok().and_then(|step| step_id(&definition.process, step));
-                set_if_some(&mut fields, "step", step);
-                set_if_some(&mut fields, "note", said.or_else(|| note(event)));
-                return Ok(Some(fields));
+                let closed = ClosedItem {
+                    at: row.at.to_string(),
+                    by: row.by.clone(),
+                    what: what.to_owned(),
+                    step: step.unwrap_or_default().to_owned(),
+                    note: said.or_else(|| note(event)).map(str::to_owned),
+                };
+                return Ok(Some(closed.into_object()));
             }
             step = open;
         }

@@ -11,7 +11,9 @@ use agentprocess::{Process, StepIndex, StepKind};
 use quorate_proto::bindings::RunRules;
 use quorate_proto::question::Question;
 use quorate_proto::shard::{Action, Decision, Write};
+use quorate_proto::views::HeldRule;
 use quorate_proto::{Caller, FeatureLevels, Grant, WorkItemId, share_name};
+use quorate_views::{Fields, Raw};
 
 use super::{choosers, marks};
 use crate::key_bytes::range;
@@ -243,16 +245,16 @@ pub(crate) fn record_rule(change: &mut Change, step: StepIndex, decider: &Caller
     }
     let rules = rules.with_tier_exclusions();
     let id = &change.process().steps[step].id;
-    let mut rule = Object::new();
-    rule.set("bindings", number).set("protected", rules.controls.protected);
-    if rules.second_person {
-        rule.set("secondPerson", true);
-    }
-    rule.set("fourEyes", rules.four_eyes_json(id));
-    if rules.controls.excluded.get(id).is_some_and(|rule| !rule.people_in.is_empty()) {
-        rule.set("address", decider.person.as_deref());
-    }
-    change.emit(Event::RuleHeld { step: position(step)?, rule })
+    let needs_address = rules.controls.excluded.get(id).is_some_and(|rule| !rule.people_in.is_empty());
+    let rule = HeldRule {
+        gate: None,
+        bindings: Some(number),
+        protected: Some(rules.controls.protected),
+        second_person: rules.second_person,
+        four_eyes: Raw::new(rules.four_eyes_rule(id)),
+        address: needs_address.then(|| decider.person.clone()).into(),
+    };
+    change.emit(Event::RuleHeld { step: position(step)?, rule: rule.into_object() })
 }
 
 /// What the journal lacks about a caller: the person behind an assistant, or the address of a person who decides.

@@ -6,8 +6,8 @@ use agentprocess::time::Timestamp;
 use quorate_proto::bindings::RunRules;
 use quorate_proto::question::{Answer, Offer, Question, QuestionKind};
 use quorate_proto::{Caller, FeatureLevels, Grant, WorkItemId};
+use quorate_views::View;
 
-use super::for_auditors;
 use super::pending::PendingQuestion;
 use super::released::{self, notes};
 use super::respondent::Respondent;
@@ -78,7 +78,7 @@ pub(crate) fn add_to_row(change: &Change, step: StepIndex, row: &mut Object) -> 
     } else {
         takes(&pending.kinds, Answer::ReturnSeveral)
     };
-    row.set("question", for_auditors::names(&pending.kinds)).set("needsOwnDecision", !is_allowed);
+    row.set("question", pending.kinds.clone().into_json()).set("needsOwnDecision", !is_allowed);
     Ok(())
 }
 

@@ -11,7 +11,9 @@ use quorate_proto::controls::Need;
 use quorate_proto::limits::{AllowedBy, Limit};
 use quorate_proto::question::{Answer, GivenAnswer, Question, QuestionKind, StopCause, StoppedCall};
 use quorate_proto::tools::ToolRule;
+use quorate_proto::views::AnswerRules;
 use quorate_proto::{Assigned, Caller, CallerKind, FeatureLevels, Grant, Refusal, share_name};
+use quorate_views::{Fields, Raw};
 
 use super::pending::PendingQuestion;
 use super::released::{self, level_6};
@@ -326,22 +328,24 @@ fn rules_for_auditors(
     approvals: &BTreeMap<StepIndex, Scope>,
     caller: &Caller,
 ) -> Object {
-    let (mut fields, mut four_eyes) = (Object::new(), Object::new());
     let rules = rules.clone().with_tier_exclusions();
+    let mut shown = AnswerRules {
+        protected: rules.controls.protected,
+        second_person: rules.second_person,
+        ..AnswerRules::default()
+    };
     for (approval, scope) in approvals {
-        let id = change.process().steps[*approval].id.as_str();
-        let mut rule = rules.four_eyes_json(id);
+        let id = &change.process().steps[*approval].id;
+        let mut rule = rules.four_eyes_rule(id);
         if *scope == Scope::WithoutApprovers {
-            rule.remove("approvers_of");
+            rule.approvers_of.clear();
         }
-        if rule.get("people_in").is_some() {
-            fields.set("address", caller.person.as_deref());
+        if !rule.people_in.is_empty() {
+            shown.address = Raw::new(caller.person.clone());
         }
         if !rule.is_empty() {
-            four_eyes.set(id, rule);
+            shown.four_eyes.0.push((id.clone(), rule));
         }
     }
-    fields.set("protected", rules.controls.protected).set("secondPerson", rules.second_person);
-    fields.set("fourEyes", four_eyes);
-    fields
+    shown.into_object()
 }

@@ -10,6 +10,7 @@ use super::{Doubt, is_with_agents};
 use crate::shard::run::change::SERVER;
 use crate::shard::run::event::{Event, JournalRow, Record, ToolEvent};
 use crate::shard::run::head::{Head, StepState};
+use crate::shard::timeline;
 use crate::shard::{audit, tools};
 use crate::store::{Fatal, Read};
 use crate::undone::UndoneKind;
@@ -85,8 +86,9 @@ impl History {
         let is_protection =
             matches!(event, Event::HoldSet { .. } | Event::HoldReleased { .. } | Event::ReaderRemoved { .. });
         let Some((what, step)) = audit::act(event).filter(|_| !is_protection) else { return };
-        let step = step.and_then(|step| audit::step_id(process, step)).map(|id| format!("{id}: ")).unwrap_or_default();
-        let text = format!("{step}{} by {by}", what.replace('_', " "));
+        let step =
+            step.and_then(|step| timeline::step_id(process, step)).map(|id| format!("{id}: ")).unwrap_or_default();
+        let text = format!("{step}{} by {by}", what.as_str().replace('_', " "));
         self.acts.push(format!("{text} at {at}"));
         if is_decision(process, event) {
             self.items.push((UndoneKind::Decision, *at, text));
@@ -132,7 +134,7 @@ impl History {
             self.items.push((UndoneKind::Decision, *at, text));
         }
         if let ToolEvent::Amended(amendment) = event {
-            let text = format!("{id}: {} by {by}", amendment.act().replace('_', " "));
+            let text = format!("{id}: {} by {by}", amendment.act().as_str().replace('_', " "));
             self.acts.push(format!("{text} at {at}"));
             self.items.push((UndoneKind::Decision, *at, text));
         }

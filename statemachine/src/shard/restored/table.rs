@@ -1,9 +1,10 @@
 //! Lists the runs that wait for an owner after a restore. Since feature level 5.
 
-use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::question::Answer;
+use quorate_proto::views::{DoubtedStep, WaitingRun};
 use quorate_proto::{Caller, Page, RestoredFilter, RunId, WorkKey, WorkListItem, codec};
+use quorate_views::View;
 
 use super::{Doubts, confirmed_steps, is_settled, lost};
 use crate::digest::key_after;
@@ -105,21 +106,16 @@ fn item(
     reader: Option<&Caller>,
 ) -> Result<WorkListItem, Fatal> {
     let Change { store, ref head, at, .. } = *change;
-    let steps = doubts.steps.iter().map(|(id, doubt)| {
-        let mut step = Object::new();
-        step.set("id", id.as_str()).set("needsCheck", doubt.needs_check());
-        Value::from(step)
-    });
-    let mut fields = Object::new();
-    fields.set("run", search::item(store, definitions, head, at)?.item);
-    fields.set("key", lost::business_key(store, head, &Journal::new(store, head.run))?);
-    fields.set("steps", steps.collect::<Vec<_>>());
-    fields.set("unknownCalls", unsettled::keys(store, head)?.len() as u64);
-    fields.set("backup", doubts.facts().into_iter().map(Value::from).collect::<Vec<_>>());
-    if let Some(reader) = reader {
-        fields.set("refused", refusal(change, doubts, reader)?);
-    }
-    let item = Value::from(fields);
+    let steps = doubts.steps.iter().map(|(id, doubt)| DoubtedStep { id: id.clone(), needs_check: doubt.needs_check() });
+    let run = WaitingRun {
+        run: search::item(store, definitions, head, at)?.item,
+        key: lost::business_key(store, head, &Journal::new(store, head.run))?,
+        steps: steps.collect(),
+        unknown_calls: unsettled::keys(store, head)?.len().try_into().unwrap_or(u32::MAX),
+        backup: doubts.facts(),
+        refused: reader.map(|reader| refusal(change, doubts, reader)).transpose()?.into(),
+    };
+    let item = run.into_json();
     Ok(WorkListItem { bytes: data::value_bytes(&item), item })
 }
 

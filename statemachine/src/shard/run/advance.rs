@@ -3,6 +3,7 @@
 use agentprocess::json::Value;
 use agentprocess::time::{Span, Timestamp};
 use agentprocess::{Assignee, StepIndex, StepKind, Target};
+use quorate_views::View;
 
 use super::change::{Change, SERVER};
 use super::data;
@@ -23,8 +24,7 @@ pub fn complete(change: &mut Change, step: StepIndex, by: &str, record: Record) 
 
 /// The event that completes a step.
 pub fn completed(change: &Change, step: StepIndex, by: &str, record: Record) -> Result<Event, Fatal> {
-    let fields = data::record(&record, by, change.at, &change.journal)?;
-    let bytes = data::value_bytes(&fields.into());
+    let bytes = data::value_bytes(&data::record(&record, by, change.at, &change.journal)?.into_json());
     Ok(Event::Completed { step: position(step)?, by: by.to_owned(), record, bytes })
 }
 

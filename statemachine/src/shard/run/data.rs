@@ -3,6 +3,8 @@
 use agentprocess::json::{self, Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{DataPath, Process};
+use quorate_views::record::{self as views, Evidence, StepDecision};
+use quorate_views::{Fields, Raw, View};
 use sha2::{Digest, Sha256};
 
 use super::event::{CheckEscalation, Delivery, Event, EvidenceRecord, Record, WorkRecord};
@@ -110,33 +112,23 @@ pub fn input_digest(name: &str, value: &Value) -> [u8; 16] {
 }
 
 /// A completion's record as run data shows it, without `history`.
-pub fn record(record: &Record, by: &str, at: Timestamp, journal: &Journal) -> Result<Object, Fatal> {
-    let mut fields = Object::new();
-    match record {
-        Record::Work(work) => work_fields(&mut fields, work),
-        Record::Approved { note } => {
-            fields.set("decision", "approved");
-            set_if_some(&mut fields, "note", note.as_deref());
-        }
-        Record::Rejected { note, .. } => {
-            fields.set("decision", "rejected").set("note", note.as_str());
-        }
-        Record::Failed { note } => {
-            fields.set("decision", "failed").set("note", note.as_str());
-        }
-        Record::Waited => {}
-        Record::Delivered(Delivery::Now(data)) => {
-            fields.set("output", data.clone());
-        }
+pub fn record(record: &Record, by: &str, at: Timestamp, journal: &Journal) -> Result<views::Record, Fatal> {
+    let signed = views::Record { by: by.to_owned(), at: at.to_string(), ..views::Record::default() };
+    let (decision, note) = match record {
+        Record::Work(work) => return Ok(with_work(signed, work)),
+        Record::Approved { note } => (StepDecision::Approved, note.as_ref()),
+        Record::Rejected { note, .. } => (StepDecision::Rejected, Some(note)),
+        Record::Failed { note } => (StepDecision::Failed, Some(note)),
+        Record::Waited => return Ok(signed),
+        Record::Delivered(Delivery::Now(data)) => return Ok(views::Record { output: Some(data.clone()), ..signed }),
         Record::Delivered(Delivery::Held(held)) => {
             let data = journal.find(held.place, |event, _| {
                 if let Event::EventHeld { data, .. } = event { Some(data.clone()) } else { None }
             })?;
-            fields.set("output", data);
+            return Ok(views::Record { output: Some(data), ..signed });
         }
-    }
-    fields.set("by", by).set("at", at.to_string());
-    Ok(fields)
+    };
+    Ok(views::Record { decision: Raw::new(decision), note: note.cloned(), ..signed })
 }
 
 /// The escalation of a step by its check.
@@ -149,7 +141,7 @@ pub fn escalation(place: Pointer, journal: &Journal) -> Result<CheckEscalation, 
     )
 }
 
-fn record_at(place: Pointer, journal: &Journal) -> Result<Object, Fatal> {
+fn record_at(place: Pointer, journal: &Journal) -> Result<views::Record, Fatal> {
     let (stored, by, at) = journal.find(place, |event, at| {
         if let Event::Completed { record, by, .. } = event { Some((record.clone(), by.clone(), at)) } else { None }
     })?;
@@ -165,35 +157,33 @@ fn record_bytes(state: &StepHead) -> Option<u64> {
 fn step_data(state: &StepHead, journal: &Journal) -> Result<Option<Object>, Fatal> {
     let mut entry = Object::new();
     if let Some(current) = state.current {
-        entry = record_at(current.at, journal)?;
+        entry = record_at(current.at, journal)?.into_object();
     } else if let Some(check) = state.check.escalated {
         entry.set("check", escalation(check.at, journal)?.verdict);
     } else if state.history.is_empty() {
         return Ok(None);
     }
-    let history = state.history.iter().map(|c| record_at(c.at, journal).map(Value::from));
+    let history = state.history.iter().map(|c| record_at(c.at, journal).map(View::into_json));
     entry.set("history", history.collect::<Result<Vec<_>, _>>()?);
     Ok(Some(entry))
 }
 
-fn work_fields(fields: &mut Object, work: &WorkRecord) {
-    fields.set("output", work.output.clone());
-    fields.set("evidence", work.evidence.iter().map(evidence).collect::<Vec<Value>>());
-    set_if_some(fields, "summary", work.summary.as_deref());
-    set_if_some(fields, "next", work.next.as_deref());
-    set_if_some(fields, "reason", work.reason.as_deref());
-    if let Some(check) = &work.check {
-        fields.set("check", check.clone());
+fn with_work(record: views::Record, work: &WorkRecord) -> views::Record {
+    let evidence = |item: &EvidenceRecord| Evidence {
+        kind: item.kind.as_str().to_owned(),
+        reference: item.reference.clone(),
+        sha256: item.sha256.as_ref().map(|sha256| hex(sha256)),
+        url: None,
+    };
+    views::Record {
+        output: Some(work.output.clone()),
+        evidence: Some(work.evidence.iter().map(evidence).collect()),
+        summary: work.summary.clone(),
+        next: work.next.clone(),
+        reason: work.reason.clone(),
+        check: Raw::stored(work.check.as_ref()),
+        ..record
     }
-}
-
-fn evidence(item: &EvidenceRecord) -> Value {
-    let mut fields = Object::new();
-    fields.set("kind", item.kind.as_str()).set("ref", item.reference.as_str());
-    if let Some(sha256) = &item.sha256 {
-        fields.set("sha256", hex(sha256));
-    }
-    fields.into()
 }
 
 pub(crate) fn set_if_some(fields: &mut Object, name: &str, text: Option<&str>) {

@@ -8,6 +8,7 @@ use quorate_proto::codec::Named;
 use quorate_proto::comment::Comment;
 use quorate_proto::question::{GivenAnswer, Question};
 use quorate_proto::tools::{CallResult, Settlement, ToolCall, ToolRules};
+use quorate_proto::views::AuditAct;
 use quorate_proto::{Attempt, ClientInfo, Report};
 use serde::{Deserialize, Serialize};
 
@@ -284,9 +285,8 @@ pub struct Correction {
 }
 
 impl Amendment {
-    /// Its name in the audit log.
-    pub fn act(&self) -> &'static str {
-        if self.correction.is_some() { "action_corrected" } else { "actions_left_out" }
+    pub fn act(&self) -> AuditAct {
+        if self.correction.is_some() { AuditAct::ActionCorrected } else { AuditAct::ActionsLeftOut }
     }
 
     /// The numbers that leave the lists.

@@ -7,7 +7,9 @@ use agentprocess::json::{Object, Value};
 use agentprocess::{DataPath, Fields, Process, StepIndex, Target, Work};
 use quorate_proto::condition::{Comparison, Relation, split_path};
 use quorate_proto::controls::{Gates, Need};
+use quorate_proto::views::HeldRule;
 use quorate_proto::{FeatureLevels, codec};
+use quorate_views::Fields as _;
 use serde::de::DeserializeOwned;
 
 use super::advance::position;
@@ -176,8 +178,8 @@ pub(super) fn admit(change: &mut Change, step: StepIndex) -> Result<bool, Fatal>
     let lacking = Facts::of(change).lacking(needs)?;
     let step = position(step)?;
     if lacking.is_empty() {
-        let mut rule = Object::new();
-        rule.set("gate", needs.iter().map(Need::to_json).collect::<Vec<_>>());
+        let gate = Some(needs.iter().map(Need::to_json).collect());
+        let rule = HeldRule { gate, ..HeldRule::default() }.into_object();
         return change.emit(Event::RuleHeld { step, rule }).map(|()| true);
     }
     change.emit(Event::Blocked { step, lacking }).map(|()| false)

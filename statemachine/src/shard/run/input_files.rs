@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::json::Object;
 use agentprocess::{FieldType, IssueList, Process, truncate_for_issue};
 use quorate_proto::{CheckedInput, FileId, InputCheck, InputFile, RunId, codec};
+use quorate_views::{OrderedMap, View, input_file};
 
 use super::change::WriteBatch;
 use super::data::hex;
@@ -71,19 +72,17 @@ pub fn of_run(journal: &Journal) -> Result<InputFiles, Fatal> {
 
 /// Sets `inputFiles`, without URLs, if the run has any.
 pub(crate) fn add_to(fields: &mut Object, journal: &Journal) -> Result<(), Fatal> {
-    let mut files = Object::new();
-    for (input, file) in of_run(journal)? {
-        files.set(input, to_json(file));
-    }
-    if !files.is_empty() {
-        fields.set("inputFiles", files);
+    let files = views(journal)?;
+    if !files.0.is_empty() {
+        fields.set("inputFiles", files.into_json());
     }
     Ok(())
 }
 
-pub(crate) fn to_json(file: InputFile) -> Object {
-    let mut shown = Object::new();
-    shown.set("id", file.id.to_string()).set("name", file.name).set("contentType", file.content_type);
-    shown.set("bytes", file.bytes).set("sha256", hex(&file.sha256));
-    shown
+pub(crate) fn views(journal: &Journal) -> Result<OrderedMap<input_file::InputFile>, Fatal> {
+    Ok(of_run(journal)?.into_iter().map(|(input, file)| (input, view(file))).collect())
+}
+
+pub(crate) fn view(InputFile { id, name, content_type, bytes, sha256 }: InputFile) -> input_file::InputFile {
+    input_file::InputFile { id: id.to_string(), name, content_type, bytes, sha256: hex(&sha256), url: String::new() }
 }

@@ -3,6 +3,8 @@
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{EvidenceKind, Next, Process, StepKind, Work};
+use quorate_proto::views::Assignee;
+use quorate_views::View;
 
 use crate::shard::actions::plan;
 use crate::shard::questions::note;
@@ -162,13 +164,8 @@ fn routes(process: &Process, next: &Next) -> Option<Vec<Value>> {
     }
 }
 
-pub(crate) fn assigned_to(assigned: &Assigned) -> Object {
-    let mut fields = Object::new();
-    match assigned {
-        Assigned::Group(group) => fields.set("group", group.as_str()),
-        Assigned::Person(person) | Assigned::Identity(person) => fields.set("person", person.as_str()),
-    };
-    fields
+pub(crate) fn assigned_to(assigned: &Assigned) -> Value {
+    Assignee::from(assigned).into_json()
 }
 
 pub(crate) fn escalation(place: Pointer, journal: &Journal) -> Result<Value, Fatal> {
@@ -185,7 +182,7 @@ pub(crate) fn escalation(place: Pointer, journal: &Journal) -> Result<Value, Fat
     let (mut fields, check) = journal.find(place, escalation)?;
     if let Some((check, at)) = check {
         let candidate = data::record(&Record::Work(check.candidate), &check.by, at, journal)?;
-        fields.set("check", check.verdict).set("candidate", candidate);
+        fields.set("check", check.verdict).set("candidate", candidate.into_json());
     }
     Ok(fields.into())
 }

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Object;
 use quorate_proto::{Report, RunId};
+use quorate_views::View;
+use quorate_views::report::{self, ToolCalls};
 
-use crate::shard::run::data::set_if_some;
 use crate::shard::run::event::{Event, JournalRow};
 use crate::shard::run::head::Pointer;
 use crate::shard::run::journal::Journal;
@@ -30,7 +31,7 @@ pub fn of_run(store: &dyn Read, definitions: &Definitions, org: &str, run: RunId
         if let Some(end) = end.filter(|_| matches!(step.kind, agentprocess::StepKind::Agent(_)))
             && let Some(report) = last_of_claim(&journal, position, end)?
         {
-            reports.set(step.id.as_str(), fields(&report));
+            reports.set(step.id.as_str(), view(report).into_json());
         }
     }
     Ok(reports)
@@ -97,22 +98,7 @@ pub(crate) fn of_earlier_claims(journal: &Journal, revision: u64, position: u32)
     Ok(Report { tools: tools.into_iter().take(SUMMED_TOOLS_MAX).collect(), ..sum })
 }
 
-/// A report with the names of the call that sent it.
-pub(crate) fn fields(report: &Report) -> Object {
-    let mut fields = Object::new();
-    set_if_some(&mut fields, "model", report.model.as_deref());
-    let tools = report.tools.iter().map(|(name, calls)| {
-        let mut tool = Object::new();
-        tool.set("name", name.as_str()).set("calls", *calls);
-        Value::from(tool)
-    });
-    fields.set("tools", tools.collect::<Vec<_>>());
-    for (name, count) in
-        [("turns", report.turns), ("inputTokens", report.input_tokens), ("outputTokens", report.output_tokens)]
-    {
-        if let Some(count) = count {
-            fields.set(name, count);
-        }
-    }
-    fields
+pub(crate) fn view(Report { model, tools, turns, input_tokens, output_tokens }: Report) -> report::Report {
+    let tools = tools.into_iter().map(|(name, calls)| ToolCalls { name, calls }).collect();
+    report::Report { model, tools, turns, input_tokens, output_tokens }
 }

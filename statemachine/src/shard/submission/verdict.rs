@@ -4,6 +4,8 @@ use agentprocess::json::{Number, Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{Check, Question, QuestionKind};
 use quorate_proto::{Answer, Evaluation, Thresholds};
+use quorate_views::Fields;
+use quorate_views::record::{self, CheckAnswer};
 
 /// The result of an answer or of a whole check. The worst one is the highest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,14 +54,15 @@ pub fn judge(check: &Check, evaluation: &Evaluation, at: Timestamp) -> Verdict {
         }
         None => result = CheckResult::Error,
     }
-    let mut record = Object::new();
-    record.set("verdict", result.as_str()).set("advisory", check.advisory).set("model", evaluation.model.as_str());
-    record.set("questions", questions);
-    if evaluation.truncated {
-        record.set("truncated", true);
-    }
-    record.set("at", at.to_string());
-    Verdict { result, issues, record }
+    let record = record::Verdict {
+        verdict: result.as_str().to_owned(),
+        advisory: check.advisory,
+        model: evaluation.model.clone(),
+        questions,
+        truncated: evaluation.truncated,
+        at: at.to_string(),
+    };
+    Verdict { result, issues, record: record.into_object() }
 }
 
 /// The result of one answer.
@@ -72,19 +75,19 @@ struct Judged {
 }
 
 impl Judged {
-    fn record(self, question: &Question) -> Value {
+    fn record(self, question: &Question) -> CheckAnswer {
         let kind = match question.kind {
             QuestionKind::YesNo { .. } => "yes_no",
             QuestionKind::Choice { .. } => "choice",
             QuestionKind::Rubric { .. } => "rubric",
         };
-        let mut record = Object::new();
-        record.set("ask", question.ask.as_str()).set("kind", kind).set("answer", self.answer);
-        if let Some(confidence) = self.confidence {
-            record.set("confidence", confidence);
+        CheckAnswer {
+            ask: question.ask.clone(),
+            kind: kind.to_owned(),
+            answer: self.answer,
+            confidence: self.confidence.map(Value::from),
+            result: self.result.as_str().to_owned(),
         }
-        record.set("result", self.result.as_str());
-        record.into()
     }
 }
 

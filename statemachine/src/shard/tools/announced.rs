@@ -4,11 +4,12 @@
 //! stops its action like any unknown call. If it happened, it is done. If not, the next try creates the next object in the store.
 
 use agentprocess::StepIndex;
-use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::call_state::CallState;
 use quorate_proto::limits::Announcement;
 use quorate_proto::question::Question;
+use quorate_proto::views::RecordedRule;
+use quorate_views::Raw;
 
 use super::{CallRow, Calls, NewCall};
 use crate::shard::actions::plan::ActionRow;
@@ -16,9 +17,6 @@ use crate::shard::questions::waivers::{self, Waiver};
 use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::gates::Facts;
 use crate::store::Fatal;
-
-/// The field of a recorded rule, of an event and of an audit entry that marks such a call.
-pub(crate) const ANNOUNCED_AT: &str = "announcedAt";
 
 /// The last object with one name that another cluster has created.
 #[derive(Clone, Debug)]
@@ -53,7 +51,7 @@ impl ForeignCall {
         let at = self.at.map_or(change.at, |at| at.min(change.at));
         let rule = new.rule.get_or_insert_default();
         remove_later_approvals(Facts::of(change), rule, at)?;
-        rule.set(ANNOUNCED_AT, at.to_string());
+        rule.announced_at = Raw::new(at.to_string());
         SERVER.clone_into(&mut new.row.by);
         new.row.is_of_claim = false;
         // The other cluster may have used another idempotency key.
@@ -72,16 +70,14 @@ impl ForeignCall {
 }
 
 /// An approval that was given again after a restore has not allowed the earlier call.
-fn remove_later_approvals(facts: Facts<'_>, rule: &mut Object, at: Timestamp) -> Result<(), Fatal> {
-    let further = rule.get("alsoApprovedIn").and_then(Value::as_array).unwrap_or_default();
-    let named = rule.get("approvedIn").into_iter().chain(further).filter_map(Value::as_str);
+fn remove_later_approvals(facts: Facts<'_>, rule: &mut RecordedRule, at: Timestamp) -> Result<(), Fatal> {
     let mut has_later = false;
-    for approval in named.filter_map(|id| facts.process.step_index(id)) {
+    for approval in rule.approvals_given().iter().filter_map(|id| facts.process.step_index(id)) {
         has_later |= is_given_after(facts, approval, at)?;
     }
     if has_later {
-        rule.remove("approvedIn");
-        rule.remove("alsoApprovedIn");
+        rule.approved_in = Raw::default();
+        rule.also_approved_in = Raw::default();
     }
     Ok(())
 }
@@ -92,8 +88,8 @@ pub(crate) fn is_given_after(facts: Facts<'_>, approval: StepIndex, at: Timestam
 }
 
 /// When another cluster has announced the call with this recorded rule.
-pub(crate) fn time(rule: &Object) -> Option<Timestamp> {
-    Timestamp::parse(rule.get(ANNOUNCED_AT)?.as_str()?)
+pub(crate) fn time(rule: &RecordedRule) -> Option<Timestamp> {
+    Timestamp::parse(rule.announced_at.as_str()?)
 }
 
 /// The question about the first such call that no person has settled.

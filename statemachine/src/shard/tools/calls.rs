@@ -8,6 +8,8 @@ use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
 use quorate_proto::tools::{CallOutcome, ToolCall, ToolRules, Try};
 use quorate_proto::{FeatureLevels, RunId, codec};
+use quorate_views::Lenient;
+use quorate_views::tool_rule::ToolRuleView;
 use serde::{Deserialize, Serialize};
 
 use super::conceal;
@@ -279,7 +281,7 @@ impl Calls {
                 let Event::Tool { event, .. } = event else { return None };
                 let ToolEvent::Begun { call, rule, .. } = &**event else { return None };
                 let kind = match rule {
-                    Some(rule) if rule.get("writes") == Some(&false.into()) && row.is_repeatable => CallKind::Read,
+                    Some(rule) if ToolRuleView::read_lenient(rule).writes == Some(false) && row.is_repeatable => CallKind::Read,
                     Some(_) => CallKind::WithRule,
                     None if row.is_repeatable => CallKind::Read,
                     None => CallKind::WithoutRule,

@@ -7,12 +7,15 @@ use agentprocess::time::Timestamp;
 use agentprocess::{StepIndex, StepKind};
 use quorate_proto::bindings::RunRules;
 use quorate_proto::call_state::CallState;
+use quorate_proto::money::AmountRule;
 use quorate_proto::tools::{CallAnswer, CallOutcome, ToolRules};
+use quorate_proto::views::{self, CallDisplay, CallEvent, CallStatus, CallStatusList, KnownOutcome, OnRepeat};
 use quorate_proto::{Caller, RunId, WorkKey};
+use quorate_views::{Fields, OrderedMap, Raw};
 
 use super::calls::{CallKind, CallRow, Calls};
 use super::masking::Secrets;
-use super::{conceal, unsettled, view};
+use super::{conceal, timeline, unsettled, view};
 use crate::shard::actions::plan::ActionRow;
 use crate::shard::questions::pending::PendingQuestion;
 use crate::shard::questions::respondent::Respondent;
@@ -63,11 +66,9 @@ pub(crate) fn of_run(
     found.sort_by_key(|(.., row)| Reverse((row.details.is_unsettled, row.begun)));
     let shown =
         found.iter().take(CALLS_MAX).map(|(position, number, row)| context.show(*position, *number, row, reader));
-    let mut fields = Object::new();
-    fields.set("process", head.process.as_str()).set("calls", shown.collect::<Result<Vec<_>, _>>()?);
+    let calls = shown.collect::<Result<_, _>>()?;
     let omitted = if only.is_some() { 0 } else { found.len().saturating_sub(CALLS_MAX) + unread };
-    fields.set("omitted", omitted as u64);
-    Ok(Some(fields))
+    Ok(Some(context.masked(CallStatusList { process: head.process.clone(), calls, omitted: omitted as u64 })))
 }
 
 /// The unsettled calls at a place of their index.
@@ -81,30 +82,27 @@ pub(crate) fn at_place(
     let context = Context::new(store, definitions, head.clone(), at)?;
     let calls = Calls::of_step(store, place.run, place.position)?;
     let rows = calls.numbered().filter(|(_, row)| row.details.is_unsettled && row.details.at == place.since);
-    rows.take(CALLS_MAX).map(|(number, row)| context.show(place.position, number, row, None)).collect()
+    let shown = rows.take(CALLS_MAX).map(|(number, row)| context.show(place.position, number, row, None));
+    shown.map(|call| Ok(context.masked(call?).into())).collect()
 }
 
 /// For a change in a timeline.
 pub(crate) fn add_displays(rules: &ToolRules, change: &mut Object) {
-    let Some(Value::Array(events)) = change.get_mut("events") else { return };
+    let Some(Value::Array(events)) = change.get_mut(views::Change::EVENTS) else { return };
     for event in events {
-        if let Value::Object(event) = event {
-            add_display(rules, event);
+        let Value::Object(event) = event else { continue };
+        let step = event.get(views::Event::STEP).and_then(Value::as_str);
+        let tool = event.get(CallEvent::ARGUMENTS).and(event.get(CallEvent::TOOL)).and_then(Value::as_str);
+        if let Some(display) = step.zip(tool).and_then(|(step, tool)| display(rules, step, tool)) {
+            event.set(CallEvent::DISPLAY, display.into_object());
         }
     }
 }
 
-/// Adds how the present rule shows the arguments of a call. Signed exports lack it, since it changes with the bindings.
-pub(crate) fn add_display(rules: &ToolRules, call: &mut Object) {
-    let text = |name| call.get(name).and_then(Value::as_str);
-    let Some((step, tool)) = text("step").zip(text("tool")) else { return };
-    let Some(bound) = rules.proposal(step, tool).filter(|_| call.get("arguments").is_some()) else { return };
-    let mut display = Object::new();
-    display.set("show", bound.action.show_json()).set("headline", bound.action.headline.clone());
-    if let Some(amount) = &bound.action.amount {
-        display.set("amount", amount.to_json());
-    }
-    call.set("display", display);
+pub(crate) fn display(rules: &ToolRules, step: &str, tool: &str) -> Option<CallDisplay> {
+    let rule = rules.proposal(step, tool)?.action;
+    let amount = rule.amount.as_ref().map(AmountRule::to_json);
+    Some(CallDisplay { show: rule.show_json(), headline: rule.headline.clone(), amount })
 }
 
 struct Context<'a> {
@@ -132,71 +130,80 @@ impl<'a> Context<'a> {
         Ok(Self { change, rules, secrets, reworks })
     }
 
-    fn show(&self, position: u32, number: u32, row: &CallRow, reader: Option<&Caller>) -> Result<Value, Fatal> {
+    fn masked(&self, view: impl Fields) -> Object {
+        let mut fields = view.into_object();
+        self.secrets.hide(&mut fields);
+        fields
+    }
+
+    fn show(&self, position: u32, number: u32, row: &CallRow, reader: Option<&Caller>) -> Result<CallStatus, Fatal> {
         let Change { head, journal, definition, .. } = &self.change;
         let step = definition.process.steps[position as StepIndex].id.as_str();
         let is_running = !row.is_freed() && row.is_running(&head.steps[position as StepIndex]);
-        let mut fields = Object::new();
-        view::add_details(&mut fields, &view::event_at(journal, row.begun)?);
-        let success = fields.get("rule").and_then(Value::as_object).and_then(|rule| rule.get("success"));
+        let begun = timeline::call_event(view::event_at(journal, row.begun)?);
         let outcome = match row.outcome() {
-            _ if is_running => "running",
-            _ if row.state() == CallState::MadeByHand => "made_by_hand",
-            CallOutcome::Done if row.settled_in().is_some() => "happened",
-            CallOutcome::Done if success.is_none() => "answered",
-            other @ (CallOutcome::Done | CallOutcome::Failed | CallOutcome::Unknown | CallOutcome::NotMade) => {
-                other.as_str()
-            }
+            _ if is_running => KnownOutcome::Running,
+            _ if row.state() == CallState::MadeByHand => KnownOutcome::MadeByHand,
+            CallOutcome::Done if row.settled_in().is_some() => KnownOutcome::Happened,
+            CallOutcome::Done if !begun.rule().bound.success.is_present() => KnownOutcome::Answered,
+            CallOutcome::Done => KnownOutcome::Done,
+            CallOutcome::Failed => KnownOutcome::Failed,
+            CallOutcome::Unknown => KnownOutcome::Unknown,
+            CallOutcome::NotMade => KnownOutcome::NotMade,
         };
-        fields.remove("rule");
-        fields.set("run", head.run.to_string()).set("process", head.process.as_str()).set("step", step);
-        fields.set("at", row.details.at.to_string()).set("outcome", outcome);
-        if let Some(revision) = row.recorded() {
-            fields.set("result", conceal::shortened(view::result(journal, revision)?).text);
-        }
-        fields.set("unsettled", row.details.is_unsettled).set("freed", row.is_freed());
+        let result = row.recorded().map(|revision| view::result(journal, revision)).transpose()?;
         let is_possible = |answer: &CallAnswer| !is_running && unsettled::check_answer(head, row, *answer).is_ok();
         let answers = [CallAnswer::Happened, CallAnswer::NotHappened, CallAnswer::Again, CallAnswer::Skip];
         let answers: Vec<_> = answers.into_iter().filter(is_possible).collect();
-        fields.set("answers", answers.iter().map(|answer| answer.as_str().into()).collect::<Vec<Value>>());
-        if let Some(reader) = reader.filter(|_| !answers.is_empty()) {
-            let pending = PendingQuestion::of_call(position as StepIndex, number, row);
-            fields.set("refused", self.refused(&pending, &answers, reader)?);
-        }
-        fields.set("againAskedBy", row.details.asked_by.first().filter(|_| !row.is_freed()).map(String::as_str));
+        let refused = reader.filter(|_| !answers.is_empty()).map(|reader| {
+            self.refused(&PendingQuestion::of_call(position as StepIndex, number, row), &answers, reader)
+        });
         let action = row.details.action.map(|number| ActionRow::of(Facts::of(&self.change), number)).transpose()?;
         let is_skipped = !row.counts() && action.is_some_and(|action| action.is_skipped);
-        fields.set("onRepeat", if is_skipped { "skipped" } else { self.on_repeat(step, row) });
         let approvals = self.reworks.iter().filter(|(_, steps)| steps.contains(&position));
-        fields.set("reworkedBy", approvals.map(|(id, _)| id.as_str().into()).collect::<Vec<Value>>());
-        self.secrets.hide(&mut fields);
-        Ok(fields.into())
+        Ok(CallStatus {
+            begun: CallEvent { rule: Raw::default(), ..begun },
+            run: head.run.to_string(),
+            process: head.process.clone(),
+            step: step.to_owned(),
+            at: row.details.at.to_string(),
+            outcome: Raw::new(outcome),
+            result: result.map(|result| conceal::shortened(result).text),
+            unsettled: row.details.is_unsettled,
+            freed: row.is_freed(),
+            answers,
+            refused: refused.transpose()?,
+            again_asked_by: row.details.asked_by.first().filter(|_| !row.is_freed()).cloned(),
+            on_repeat: Raw::new(if is_skipped { OnRepeat::Skipped } else { self.on_repeat(step, row) }),
+            reworked_by: approvals.map(|(id, _)| id.clone()).collect(),
+        })
     }
 
     /// Those of the answers that the reader may not give, each with the reason.
-    fn refused(&self, pending: &PendingQuestion, answers: &[CallAnswer], reader: &Caller) -> Result<Object, Fatal> {
+    fn refused(
+        &self,
+        pending: &PendingQuestion,
+        answers: &[CallAnswer],
+        reader: &Caller,
+    ) -> Result<OrderedMap<String>, Fatal> {
         let respondent = Respondent::new(&self.change, &self.rules, pending, reader)?;
-        let mut refused = Object::new();
-        for answer in answers {
-            if let Err(refusal) = respondent.permit((*answer).into()) {
-                refused.set(answer.as_str(), refusal.message);
-            }
-        }
-        Ok(refused)
+        let refused = |answer: &CallAnswer| {
+            Some((answer.as_str().to_owned(), respondent.permit((*answer).into()).err()?.message))
+        };
+        Ok(answers.iter().filter_map(refused).collect())
     }
 
-    /// What becomes of the same call after a return or a rework.
-    fn on_repeat(&self, step: &str, row: &CallRow) -> &'static str {
+    fn on_repeat(&self, step: &str, row: &CallRow) -> OnRepeat {
         let rules = &self.rules.controls.tools;
         let rule = rules.rule(step, &row.tool);
         let has_rule = rule.is_some() || row.details.kind == CallKind::WithRule;
         let is_safe = row.is_repeatable && rules.is_repeatable(rule, &row.tool);
         match row.outcome() {
-            _ if !row.counts() || !has_rule => "made",
-            CallOutcome::Failed | CallOutcome::Unknown if is_safe => "made",
-            CallOutcome::Failed if row.details.action.is_some() => "refused",
-            CallOutcome::Done | CallOutcome::Failed => "recorded",
-            CallOutcome::Unknown | CallOutcome::NotMade => "refused",
+            _ if !row.counts() || !has_rule => OnRepeat::Made,
+            CallOutcome::Failed | CallOutcome::Unknown if is_safe => OnRepeat::Made,
+            CallOutcome::Failed if row.details.action.is_some() => OnRepeat::Refused,
+            CallOutcome::Done | CallOutcome::Failed => OnRepeat::Recorded,
+            CallOutcome::Unknown | CallOutcome::NotMade => OnRepeat::Refused,
         }
     }
 }

@@ -12,7 +12,9 @@ use std::ops::Range;
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::condition::at;
+use quorate_proto::views::{CallEvent, Event};
 use quorate_proto::{RunId, codec};
+use quorate_views::held_call::HeldCallInputs;
 use serde::{Deserialize, Serialize};
 
 use crate::key_bytes::range;
@@ -69,8 +71,8 @@ impl SecretsRow {
 
 /// The tool and the arguments, if these are the inputs of a call that a gateway holds.
 pub fn held_call(inputs: &Object) -> Option<(&str, &Object)> {
-    inputs.get("digest")?;
-    inputs.get("tool")?.as_str().zip(inputs.get("arguments")?.as_object())
+    inputs.get(HeldCallInputs::DIGEST)?;
+    inputs.get(HeldCallInputs::TOOL)?.as_str().zip(inputs.get(HeldCallInputs::ARGUMENTS)?.as_object())
 }
 
 /// The secrets of one run, each with the revision that has brought it.
@@ -142,10 +144,10 @@ impl Secrets {
         }
         let masked = self.hide_arguments(revision, view);
         if !masked.is_empty() {
-            view.set("secrets", masked);
+            view.set(CallEvent::SECRETS, masked);
         }
         let is_about_secret = self.is_about_secret(revision, view);
-        let is_event_data = view.get("what").is_some();
+        let is_event_data = view.get(Event::WHAT).is_some();
         for (name, value) in view.iter_mut() {
             match (name, value) {
                 ("value" | "from" | "to", value) if is_about_secret => *value = MASK.into(),
@@ -181,13 +183,13 @@ impl Secrets {
     }
 
     fn of_tool(&self, fields: &Object) -> Option<&BTreeMap<String, u64>> {
-        self.pointers.get(fields.get("tool")?.as_str()?)
+        self.pointers.get(fields.get(CallEvent::TOOL)?.as_str()?)
     }
 
     /// Returns the pointers that it has masked.
     fn hide_arguments(&self, revision: u64, call: &mut Object) -> Vec<Value> {
         let Some(pointers) = self.of_tool(call) else { return Vec::new() };
-        let Some(arguments) = call.get_mut("arguments") else { return Vec::new() };
+        let Some(arguments) = call.get_mut(CallEvent::ARGUMENTS) else { return Vec::new() };
         let mut masked = Vec::new();
         let mut is_secret = |pointer: &str| {
             let is_secret = pointers.get(pointer).is_some_and(|since| *since <= revision);

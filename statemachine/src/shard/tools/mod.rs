@@ -22,6 +22,7 @@ pub mod sent;
 pub(crate) mod size;
 mod state;
 pub mod success;
+pub(crate) mod timeline;
 pub(crate) mod twice;
 pub mod unsettled;
 pub mod view;

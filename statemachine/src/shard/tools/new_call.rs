@@ -1,7 +1,8 @@
 //! A call that its run allows, and that is not recorded yet. Limits and announcements can still stop it.
 
-use agentprocess::json::Object;
 use quorate_proto::tools::ToolCall;
+use quorate_proto::views::RecordedRule;
+use quorate_views::Fields;
 
 use super::{CallRow, Calls, event};
 use crate::shard::run::change::Change;
@@ -14,7 +15,7 @@ pub(crate) struct NewCall {
     pub(crate) row: CallRow,
     pub(crate) call: ToolCall,
     /// For auditors.
-    pub(crate) rule: Option<Object>,
+    pub(crate) rule: Option<RecordedRule>,
     /// Whether a person has approved its action.
     pub(crate) is_approved: bool,
 }
@@ -28,6 +29,7 @@ impl NewCall {
             calls = calls.close(change);
         }
         let (key, number) = (row.key(), calls.last_number() + 1);
+        let rule = rule.map(Fields::into_object);
         let begun = match reference {
             Some(reference) => {
                 row.mark_made_by_hand();

@@ -1,7 +1,9 @@
 //! Why the shard refuses a call. The model gets advice from it, and pages get its parts, to say in their own words what the agent has tried.
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Object;
 use agentprocess::truncate_for_issue;
+use quorate_proto::views::{self, ObjectionKind, Reason};
+use quorate_views::Fields;
 
 /// A rule that actions break.
 pub(crate) struct Violation {
@@ -9,12 +11,12 @@ pub(crate) struct Violation {
     /// Without pointers, where that is possible.
     pub(crate) for_people: String,
     /// The parts of a check of `require`.
-    pub(crate) details: Object,
+    pub(crate) details: Reason,
 }
 
 impl From<String> for Violation {
     fn from(text: String) -> Self {
-        Self { for_people: text.clone(), text, details: Object::new() }
+        Self { for_people: text.clone(), text, details: Reason::default() }
     }
 }
 
@@ -88,24 +90,25 @@ impl Objection {
     }
 
     pub(crate) fn to_json(&self) -> Object {
-        let mut fields = Object::new();
-        match self {
+        let of = |kind| views::Objection { kind, ..views::Objection::default() };
+        let shown = match self {
             Self::Require(violations) => {
-                let checks = violations.iter().map(|violation| Value::from(violation.details.clone()));
-                fields.set("kind", "require").set("checks", checks.collect::<Vec<_>>())
+                let checks = violations.iter().map(|violation| violation.details.clone()).collect();
+                views::Objection { checks, ..of(ObjectionKind::Require) }
             }
-            Self::NoTool { .. } => fields.set("kind", "no_tool"),
-            Self::OnlyActions { .. } => fields.set("kind", "only_actions"),
-            Self::WrongArguments { expected, unknown, .. } => {
-                let unknown: Vec<_> = unknown.iter().cloned().map(Value::from).collect();
-                fields.set("kind", "wrong_arguments").set("expected", expected.clone()).set("unknown", unknown)
-            }
-            Self::TooMany { max, .. } => fields.set("kind", "too_many").set("max", u64::from(*max)),
-            Self::NotApproved { .. } => fields.set("kind", "not_approved"),
-            Self::Repeat { call, .. } => fields.set("kind", "repeat").set("call", u64::from(*call)),
-            Self::Malformed { .. } => fields.set("kind", "malformed"),
-            Self::TooLarge { .. } => fields.set("kind", "too_large"),
+            Self::NoTool { .. } => of(ObjectionKind::NoTool),
+            Self::OnlyActions { .. } => of(ObjectionKind::OnlyActions),
+            Self::WrongArguments { expected, unknown, .. } => views::Objection {
+                expected: Some(expected.clone()),
+                unknown: Some(unknown.clone()),
+                ..of(ObjectionKind::WrongArguments)
+            },
+            Self::TooMany { max, .. } => views::Objection { max: Some(*max), ..of(ObjectionKind::TooMany) },
+            Self::NotApproved { .. } => of(ObjectionKind::NotApproved),
+            Self::Repeat { call, .. } => views::Objection { call: Some(*call), ..of(ObjectionKind::Repeat) },
+            Self::Malformed { .. } => of(ObjectionKind::Malformed),
+            Self::TooLarge { .. } => of(ObjectionKind::TooLarge),
         };
-        fields
+        shown.into_object()
     }
 }

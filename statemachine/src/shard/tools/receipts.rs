@@ -186,12 +186,10 @@ pub fn of_action(
     let Some(((call, rule), lease_end)) = view::begun(store, token.run, token.step, number)?.zip(recorded) else {
         return Ok(None);
     };
-    let Some(action) = row.details.action.filter(|_| rule.get("receipt").is_some()) else { return Ok(None) };
+    let Some(action) = row.details.action.filter(|_| rule.bound.receipt.is_present()) else { return Ok(None) };
     let definition = definitions.of(store, &head)?;
     let facts = Facts::stored(&definition.process, &head, &journal);
-    let further = rule.get("alsoApprovedIn").and_then(Value::as_array).unwrap_or_default();
-    let approvals =
-        rule.get("approvedIn").into_iter().chain(further).filter_map(Value::as_str).map(str::to_owned).collect();
+    let approvals = rule.approvals_given().into_iter().collect();
     let mut statement = claims(facts, step, claim, &approvals, call.arguments)?;
     // It stays the same for each try of the action, also after a restore.
     statement.set("jti", format!("{}/{}/{}", head.run, definition.process.steps[step].id, row.key()));

@@ -4,6 +4,8 @@ use agentprocess::json::{self, Value};
 use quorate_proto::condition::{Comparison, Condition, at};
 use quorate_proto::shard::Token;
 use quorate_proto::tools::{CallOutcome, CallResult, RESULT_TEXT};
+use quorate_proto::views::RecordedRule;
+use quorate_views::Lenient;
 
 use super::{Calls, view};
 use crate::shard::run::event::ToolEvent;
@@ -27,8 +29,8 @@ pub fn outcome(
     let Some(row) = calls.get(number) else { return Ok(CallOutcome::Unknown) };
     let begun = view::event_at(&Journal::new(store, token.run), row.begun)?;
     let ToolEvent::Begun { rule: Some(rule), .. } = begun else { return Ok(CallOutcome::Done) };
-    let Some(success) = rule.get("success").and_then(Value::as_object) else { return Ok(CallOutcome::Done) };
-    Ok(Condition::from_json(success).map_or(CallOutcome::Unknown, |success| judge(&success, result, structured)))
+    let Some(success) = RecordedRule::read_lenient(&rule).bound.success.get() else { return Ok(CallOutcome::Done) };
+    Ok(Condition::from_json(&success).map_or(CallOutcome::Unknown, |success| judge(&success, result, structured)))
 }
 
 /// An answer that contradicts the rule is a failure. One that the rule cannot judge, such as a proxy's error page, proves nothing.

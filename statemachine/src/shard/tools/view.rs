@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use agentprocess::Process;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
+use quorate_proto::actions::object_of;
 use quorate_proto::shard::Token;
-use quorate_proto::tools::{CallOutcome, CallResult, Settlement, ToolCall, ToolRule, ToolRules};
-use quorate_proto::{Caller, Claim, EventName, Refusal, RunId};
+use quorate_proto::tools::{CallOutcome, CallResult, Settlement, ToolCall, ToolRules};
+use quorate_proto::views::{CallEvent, RecordedRule};
+use quorate_proto::{Caller, Claim, Refusal, RunId};
+use quorate_views::{Fields, Lenient, Raw, View};
 
-use super::announced::ANNOUNCED_AT;
-use super::{CallRow, Calls, conceal, receipts};
+use super::{CallRow, Calls, conceal, receipts, timeline};
 use crate::rights;
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::event::{Event, ToolEvent};
@@ -26,116 +28,8 @@ use crate::store::{Fatal, Read};
 /// A claim lists the latest calls of its step, up to about this size.
 const LISTED_BYTES_MAX: u64 = 24 * 1024;
 
-pub(crate) fn name(event: &ToolEvent) -> EventName {
-    match event {
-        ToolEvent::Begun { .. } => EventName::CallBegun,
-        ToolEvent::Ended { .. } => EventName::CallEnded,
-        ToolEvent::Refused { .. } => EventName::CallRefused,
-        ToolEvent::Freed { .. } => EventName::CallFreed,
-        ToolEvent::Read { .. } => EventName::ToolRead,
-        ToolEvent::TokensUsed { .. } => EventName::TokensUsed,
-        ToolEvent::Repeated { .. } => EventName::CallRepeated,
-        ToolEvent::Settled { .. } => EventName::CallSettled,
-        ToolEvent::Omitted { .. } => EventName::CallOmitted,
-        ToolEvent::ReceiptIssued { .. } => EventName::ReceiptIssued,
-        ToolEvent::Proposed { .. } => EventName::ActionProposed,
-        ToolEvent::Withdrawn { .. } => EventName::ActionsWithdrawn,
-        ToolEvent::Fixed { .. } => EventName::ActionsFixed,
-        ToolEvent::Shown(_) => EventName::CallsShown,
-        ToolEvent::Skipped { .. } => EventName::ActionSkipped,
-        ToolEvent::MadeByHand { .. } => EventName::CallMadeByHand,
-        ToolEvent::Amended(_) => EventName::ActionsAmended,
-        ToolEvent::Described { .. } => EventName::ToolDescribed,
-        ToolEvent::Explained { .. } => EventName::RefusalExplained,
-    }
-}
-
-pub(crate) fn add_details(fields: &mut Object, event: &ToolEvent) {
-    match event {
-        ToolEvent::Begun { number, call, key, rule } | ToolEvent::MadeByHand { number, call, key, rule, .. } => {
-            add_call(fields.set("call", u64::from(*number)), call).set("key", key.as_str());
-            add_rule(fields, rule.as_ref());
-            if let ToolEvent::MadeByHand { reference, .. } = event {
-                fields.set("result", reference.as_str());
-            }
-        }
-        ToolEvent::Ended { number, tool, result } => {
-            add_result(fields.set("call", u64::from(*number)).set("tool", tool.as_str()), result);
-        }
-        ToolEvent::Refused { call, reason } => _ = add_call(fields, call).set("reason", reason.as_str()),
-        ToolEvent::Freed { number, tool, reason } => {
-            fields.set("call", u64::from(*number)).set("tool", tool.as_str()).set("reason", reason.as_str());
-        }
-        ToolEvent::Read { call, result } => add_result(add_call(fields, call), result),
-        ToolEvent::TokensUsed { input, output, cost } => {
-            fields.set("inputTokens", *input).set("outputTokens", *output).set("costMillionths", *cost);
-        }
-        ToolEvent::Repeated { number, tool } => _ = fields.set("call", u64::from(*number)).set("tool", tool.as_str()),
-        ToolEvent::Settled { number, tool, settlement, needs_second_person } => {
-            fields.set("call", u64::from(*number)).set("tool", tool.as_str()).set("answer", settlement.answer.as_str());
-            fields.set("note", settlement.note.as_str()).set("needsSecondPerson", *needs_second_person);
-        }
-        ToolEvent::Omitted { tool } => _ = fields.set("tool", tool.as_str()),
-        ToolEvent::ReceiptIssued { expires } => _ = fields.set("expiresAt", expires.to_string()),
-        ToolEvent::Proposed { action, call, copy, made_in, schema } => {
-            add_call(fields.set("action", u64::from(*action)), call).set("copy", u64::from(*copy));
-            fields.set("madeIn", made_in.as_str()).set("schema", schema.clone());
-        }
-        ToolEvent::Withdrawn { actions } | ToolEvent::Fixed { actions } => _ = fields.set("actions", numbers(actions)),
-        ToolEvent::Skipped { action, tool, note } => {
-            fields.set("action", u64::from(*action)).set("tool", tool.as_str()).set("note", note.as_str());
-        }
-        ToolEvent::Amended(amendment) => amendment.add_to(fields),
-        ToolEvent::Described { tool, definition } => {
-            fields.set("tool", tool.as_str()).set("definition", definition.clone());
-        }
-        ToolEvent::Explained { objection } => {
-            for (name, value) in objection.iter() {
-                fields.set(name, value.clone());
-            }
-        }
-        ToolEvent::Shown(shown) => {
-            let rules = |tools: &BTreeMap<String, ToolRule>| {
-                object(&tools.iter().map(|(tool, rule)| (tool, rule.to_json())).collect())
-            };
-            let tools = shown.rules.steps.iter().map(|(step, tools)| (step, rules(tools))).collect();
-            let receipts = shown.rules.receipts.iter().map(|(step, of)| (step, of.to_json("values"))).collect();
-            fields.set("item", u64::from(shown.item)).set("actions", numbers(&shown.actions));
-            fields.set("tools", object(&tools)).set("receipts", object(&receipts));
-        }
-    }
-}
-
-/// Lists leave the recorded rule out, so its facts about the call get fields of their own.
-pub(crate) fn add_rule(fields: &mut Object, rule: Option<&Object>) {
-    let Some(rule) = rule else { return };
-    fields.set("rule", rule.clone());
-    for name in ["action", ANNOUNCED_AT] {
-        if let Some(value) = rule.get(name) {
-            fields.set(name, value.clone());
-        }
-    }
-}
-
-pub(crate) fn numbers(numbers: &[u32]) -> Vec<Value> {
-    numbers.iter().map(|number| u64::from(*number).into()).collect()
-}
-
-pub(crate) fn add_call<'a>(fields: &'a mut Object, call: &ToolCall) -> &'a mut Object {
-    fields.set("tool", call.tool.as_str()).set("arguments", call.arguments.clone());
-    if call.hashed.is_empty() { fields } else { fields.set("hashed", object(&call.hashed)) }
-}
-
-fn add_result(fields: &mut Object, result: &CallResult) {
-    fields.set("outcome", result.outcome.as_str()).set("result", result.text.as_str()).set("resultCut", result.is_cut);
-}
-
-fn object<K: AsRef<str>, V: Clone + Into<Value>>(entries: &BTreeMap<K, V>) -> Object {
-    let mut object = Object::new();
-    for (name, value) in entries {
-        object.set(name.as_ref(), value.clone());
-    }
-    object
+fn add_result(fields: &mut Object, result: CallResult) {
+    timeline::with_result(CallEvent::default(), result).write_fields(fields);
 }
 
 pub(crate) fn event_at(journal: &Journal, revision: u64) -> Result<ToolEvent, Fatal> {
@@ -166,21 +60,26 @@ pub fn recorded(store: &dyn Read, run: RunId, revision: u64) -> Result<Option<Ob
     let event = event_at(&Journal::new(store, run), revision)?;
     let mut fields = Object::new();
     fields.set("byPerson", matches!(event, ToolEvent::Settled { .. }));
-    add_result(&mut fields, &result_of(event)?);
+    add_result(&mut fields, result_of(event)?);
     Ok(Some(fields))
 }
 
 /// The `key_argument` of the rule with which a call began. Its claim may have shown an older rule.
-pub fn key_argument(store: &dyn Read, run: RunId, position: u32, number: u32) -> Result<Option<Value>, Fatal> {
-    Ok(begun(store, run, position, number)?.and_then(|(_, mut rule)| rule.remove("key_argument")))
+pub fn key_argument(store: &dyn Read, run: RunId, position: u32, number: u32) -> Result<Option<String>, Fatal> {
+    Ok(begun(store, run, position, number)?.and_then(|(_, rule)| rule.bound.key_argument))
 }
 
 /// A recorded call, and the rule with which it began. `None` if it had no rule.
-pub fn begun(store: &dyn Read, run: RunId, position: u32, number: u32) -> Result<Option<(ToolCall, Object)>, Fatal> {
+pub fn begun(
+    store: &dyn Read,
+    run: RunId,
+    position: u32,
+    number: u32,
+) -> Result<Option<(ToolCall, RecordedRule)>, Fatal> {
     let calls = Calls::of_call(store, run, position, number)?;
     let Some(row) = calls.get(number) else { return Ok(None) };
     let ToolEvent::Begun { call, rule, .. } = event_at(&Journal::new(store, run), row.begun)? else { return Ok(None) };
-    Ok(rule.map(|rule| (call, rule)))
+    Ok(rule.map(|rule| (call, RecordedRule::read_lenient(&rule))))
 }
 
 /// Sets `toolCalls` to the number of writing calls of each tool, if the step has any.
@@ -192,7 +91,7 @@ pub(crate) fn add_counts(fields: &mut Object, store: &dyn Read, run: RunId, posi
         *counts.entry(row.tool).or_default() += 1;
     }
     if !counts.is_empty() {
-        fields.set("toolCalls", object(&counts));
+        fields.set("toolCalls", object_of(counts));
     }
     Ok(())
 }
@@ -212,7 +111,7 @@ pub(crate) fn add_to_claim(
         add_earlier_calls(extensions, &calls, head.revision, journal)?;
         let used = reports::of_earlier_claims(journal, head.revision, claim.step)?;
         if !used.is_empty() {
-            extensions.set("used", reports::fields(&used));
+            extensions.set("used", reports::view(used).into_json());
         }
     }
     let rules = super::rules(store, &head.org, &head.process)?;
@@ -235,9 +134,9 @@ fn tools_of_step(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Result<O
     let named = rules.steps.values().flat_map(BTreeMap::keys);
     let writes: BTreeMap<_, _> = named.filter_map(|tool| Some((tool, rules.writes(tool)?))).collect();
     let own = rules.steps.get(&facts.process.steps[position as usize].id);
-    let only = own.map(|tools| tools.iter().map(|(tool, rule)| (tool, rule.to_json())).collect());
+    let only = own.map(|tools| object_of(tools.iter().map(|(tool, rule)| (tool, rule.to_json()))));
     let mut fields = Object::new();
-    fields.set("only", only.as_ref().map(object)).set("writes", object(&writes));
+    fields.set("only", only).set("writes", object_of(writes));
     if let Some(actions) = actions::in_claim::of_claim(facts, rules, position)? {
         fields.set("actions", actions);
     }
@@ -292,9 +191,8 @@ fn add_earlier_calls(extensions: &mut Object, calls: &Calls, revision: u64, jour
             extensions.set("toolCallsOmitted", (earlier.len() - listed.len()) as u64);
             break;
         }
-        let mut fields = Object::new();
-        add_details(&mut fields, &event_at(journal, row.begun)?);
-        fields.remove("rule");
+        let begun = timeline::call_event(event_at(journal, row.begun)?);
+        let mut fields = CallEvent { rule: Raw::default(), ..begun }.into_object();
         let mut then = (*row).clone();
         then.ended.take_if(|(_, ended)| *ended >= revision);
         then.details.confirmed.take_if(|confirmed| *confirmed >= revision);
@@ -302,7 +200,7 @@ fn add_earlier_calls(extensions: &mut Object, calls: &Calls, revision: u64, jour
         let is_freed = row.freed.is_some_and(|freed| freed < revision && !is_done_later(freed));
         fields.set("outcome", "unknown").set("freed", is_freed);
         if let Some(recorded) = then.recorded() {
-            add_result(&mut fields, &conceal::shortened(result(journal, recorded)?));
+            add_result(&mut fields, conceal::shortened(result(journal, recorded)?));
         }
         let call = Value::from(fields);
         bytes += value_bytes(&call);

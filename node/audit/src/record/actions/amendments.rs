@@ -4,30 +4,28 @@
 
 use std::collections::BTreeSet;
 
-use agentprocess::json::Object;
 use quorate_proto::actions::ActionRule;
+use quorate_proto::views::Amendment;
+use quorate_views::tool_rule::ToolRuleView;
 
 use super::{Action, Actions};
 use crate::record::corrections;
-use crate::record::rules::{number, numbers, object};
-use crate::record::verify::string;
 
 impl Actions {
-    pub(super) fn amend(&mut self, event: &Object) -> Result<(), String> {
-        let approval = string(event, "step");
-        let correction = object(event, "correction");
-        let replacements = corrections::replacements(event);
-        let left_out: BTreeSet<_> = numbers(event, "leftOut").collect();
+    pub(super) fn amend(&mut self, approval: &str, amendment: &Amendment) -> Result<(), String> {
+        let correction = amendment.correction.clone().unwrap_or_default();
+        let replacements = corrections::replacements(amendment);
+        let left_out: BTreeSet<_> = amendment.left_out.iter().copied().collect();
         for (old, new) in &replacements {
             let mut action =
                 self.all.get(old).ok_or_else(|| format!("the record lacks the proposal of action {old}"))?.proposal();
-            if *old == number(&correction, "action") {
-                let rule = self.rule_for_correction(approval, *old, &action)?;
-                action.arguments = corrections::apply(&correction, &rule, &action.arguments)?;
+            if *old == correction.action {
+                let correctable = self.correctable(approval, *old, &action)?;
+                action.arguments = corrections::apply(&correction, &correctable, &action.arguments)?;
             }
             corrections::renumber(&mut action.arguments, &replacements);
             // The proposal that follows must equal it.
-            self.add_action(*new, action, &Object::new())?;
+            self.add_action(*new, action, &[])?;
         }
         for (_, list) in &mut self.fixed {
             list.retain(|action| !left_out.contains(action));
@@ -40,12 +38,16 @@ impl Actions {
         Ok(())
     }
 
-    /// The rule that the approval has shown with this action.
-    fn rule_for_correction(&self, approval: &str, number: u64, action: &Action) -> Result<Object, String> {
+    /// The pointers of `correctable` in the rule that the approval has shown with this action.
+    fn correctable(&self, approval: &str, number: u64, action: &Action) -> Result<Vec<String>, String> {
         let has_shown = self.shown.get(approval).is_some_and(|shown| shown.contains(&number));
-        let rule = self.shown_rules.get(approval).map(|rules| object(&object(rules, &action.made_in), &action.tool));
-        let is_tier = |rule: &Object| ActionRule::from_record(rule).is_some_and(|rule| rule.tier(approval).is_some());
+        let rule = self.shown_rules.get(approval).map(|rules| {
+            rules.get(&action.made_in).and_then(|tools| tools.get(&action.tool)).cloned().unwrap_or_default()
+        });
+        let is_tier =
+            |rule: &ToolRuleView| ActionRule::from_record(rule).is_some_and(|rule| rule.tier(approval).is_some());
         rule.filter(|rule| has_shown && is_tier(rule))
+            .map(|rule| rule.correctable)
             .ok_or_else(|| format!("action {number} is corrected at {approval}, which is not its approval"))
     }
 }

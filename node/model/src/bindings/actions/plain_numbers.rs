@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use agentprocess::json::Object;
 use quorate_proto::actions::ActionRule;
 use quorate_proto::amount::Amount;
 use quorate_proto::checks::Check;
 use quorate_proto::condition::Relation;
 use quorate_proto::money::{AmountRule, by_currency_json};
+use quorate_views::Fields;
 
 use super::amount::missing_decimals;
 use super::unit::only_currency;
@@ -105,11 +105,7 @@ fn as_money(rule: &ActionRule, amount: &AmountRule, code: &str) -> ActionRule {
 
 /// The fields of `new` that differ, as YAML in one line.
 fn spelling(old: &ActionRule, new: &ActionRule) -> String {
-    let [old, new] = [old, new].map(|rule| {
-        let mut fields = Object::new();
-        rule.add_to(&mut fields);
-        fields
-    });
+    let [old, new] = [old, new].map(|rule| rule.view().into_object());
     let changed = new.iter().filter(|(name, value)| old.get(name) != Some(value));
     changed.map(|(name, value)| format!("{name}: {}", flow(value))).collect::<Vec<_>>().join(", ")
 }

@@ -1,22 +1,23 @@
 //! Tells of the actions that an approver has corrected or left out.
 
 use agentprocess::json::Value;
+use quorate_proto::views::{Amendment, CallEvent, Correction};
 
 use super::Builder;
 use crate::story::{Act, actions};
-use crate::view::actions::{Amendment, Correction};
 use crate::view::shown::AnyFormat;
 use crate::view::visible::visible;
-use crate::view::{Change, Event, EventKind, Replacement, ToolCall};
+use crate::view::{Change, Event, EventKind, tool_calls};
 
 /// Whether the proposals of this change are a person's, and no agent's.
 pub(super) fn is_amendment(change: &Change) -> bool {
-    change.events.iter().any(|event| matches!(event.kind, EventKind::ActionsAmended { .. }))
+    change.events.iter().any(|event| matches!(event.kind, EventKind::ActionsAmended(_)))
 }
 
 impl Builder<'_> {
-    pub(super) fn amend(&mut self, change: &Change, event: &Event, amendment: &Amendment, replaced: &[Replacement]) {
-        let new_number = |old: u32| replaced.iter().find(|pair| pair.action == old).map_or(old, |pair| pair.by);
+    pub(super) fn amend(&mut self, change: &Change, event: &Event, amendment: &Amendment) {
+        let replaced = &amendment.replaced;
+        let new_number = |old: u64| replaced.iter().find(|pair| pair.action == old).map_or(old, |pair| pair.by);
         for list in self.actions.fixed.values_mut() {
             *list =
                 list.iter().copied().filter(|action| !amendment.left_out.contains(action)).map(new_number).collect();
@@ -45,17 +46,18 @@ impl Builder<'_> {
     }
 }
 
-fn proposal(change: &Change, action: u32) -> Option<&ToolCall> {
+fn proposal(change: &Change, action: u64) -> Option<&CallEvent> {
     change.events.iter().find_map(|event| {
-        let EventKind::ActionProposed(call) = &event.kind else { return None };
+        let EventKind::ActionProposed { call, .. } = &event.kind else { return None };
         (call.action == Some(action)).then_some(&**call)
     })
 }
 
 /// Such as "Amount from €48.00 to €40.00".
-fn correction_text(correction: &Correction, call: &ToolCall, format: AnyFormat<'_>) -> String {
+fn correction_text(correction: &Correction, call: &CallEvent, format: AnyFormat<'_>) -> String {
     let Correction { pointer, from, to, .. } = correction;
-    let label = visible(call.display.title(pointer).unwrap_or(pointer.trim_start_matches('/')));
-    let [from, to] = [from, to].map(|value| call.value_text(pointer, value.as_ref().unwrap_or(&Value::Null), format));
+    let label = visible(tool_calls::as_action(call).title(pointer).unwrap_or(pointer.trim_start_matches('/')));
+    let [from, to] =
+        [from, to].map(|value| tool_calls::value_text(call, pointer, value.json().unwrap_or(&Value::Null), format));
     format!("{label} from {from} to {to}")
 }

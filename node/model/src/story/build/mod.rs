@@ -6,16 +6,17 @@ mod tool_calls;
 use std::collections::BTreeMap;
 
 use agentprocess::time::Timestamp;
+use quorate_proto::views::{Assignee, Escalated, SentEvent};
 use quorate_proto::{RELEASED_REASON, TAKEN_REASON};
+use quorate_statemachine::shard::questions::released::notes;
 
 use self::amendments::is_amendment;
 use super::actions::{self, RunActions, TryActions, WITHDRAWN};
 use super::calls::StepCalls;
 use super::{Act, Actor, Entry, Fact, Wording};
-use crate::admin::AssignedTo;
 use crate::sentence::quantity;
 use crate::view::{Change, Event, EventKind, Record, RunView};
-use crate::view::{Comment, Evidence};
+use crate::view::{Comment, Evidence, report};
 
 const SERVER: &str = "server";
 const BLIND: &str = "people see the verdict of the check after the next decision";
@@ -80,7 +81,7 @@ pub(super) fn from_view(view: &RunView, wording: Wording<'_>) -> Vec<Entry> {
         let mut entry;
         if let Some(work) = &escalation.candidate {
             entry = new(&work.at, &item.step_id, Act::Submitted, &work.by);
-            entry.record(work, wording.time.titles()).check(escalation.check.as_ref());
+            entry.record(work, wording.time.titles()).check(escalation.check.clone());
         } else {
             entry = new(&escalation.at, &item.step_id, Act::Escalated, &escalation.by);
             entry.said("Note", Some(&escalation.note));
@@ -132,7 +133,7 @@ struct Try {
     report: String,
     has_called_tools: bool,
     /// The numbers of the calls that it has made, or knows to be done.
-    calls: Vec<u32>,
+    calls: Vec<u64>,
     actions: TryActions,
 }
 
@@ -165,25 +166,27 @@ impl Builder<'_> {
             builder.push(change, event, act, &change.by).said(label, Some(text));
         };
         match &event.kind {
-            EventKind::Started { hash } => {
-                let hash = Fact::Hash { label: "Hash of the process", hash: hash.clone() };
+            EventKind::Started(started) => {
+                let hash = Fact::Hash { label: "Hash of the process", hash: started.hash.clone() };
                 self.push(change, event, Act::Started, &change.by).facts.push(hash);
             }
-            EventKind::Reached => self.add_consequence("Next", wording.time.titles().step(step)),
-            EventKind::ItemOpened { to } => self.add_consequence("Assigned to", (wording.name)(to.name())),
-            EventKind::Claimed => self.open_try(change, step).claimed = wording.moment(&change.at),
-            EventKind::Renewed { progress } => self.add_progress(change, step, progress.as_deref()),
-            EventKind::Reported(report) => {
-                if let Some(text) = Some(report.to_string()).filter(|text| !text.is_empty()) {
+            EventKind::Reached { .. } => self.add_consequence("Next", wording.time.titles().step(step)),
+            EventKind::WorkItemOpened { assigned_to: to } => {
+                self.add_consequence("Assigned to", (wording.name)(to.name()));
+            }
+            EventKind::Claimed { .. } => self.open_try(change, step).claimed = wording.moment(&change.at),
+            EventKind::Renewed { progress, .. } => self.add_progress(change, step, progress.as_deref()),
+            EventKind::Reported { report } => {
+                if let Some(text) = Some(report::text(report)).filter(|text| !text.is_empty()) {
                     let open = self.open_try(change, step);
                     open.report = text;
                     open.has_called_tools |= !report.tools.is_empty();
                 }
             }
             EventKind::Refused { issues } => _ = self.refused(change, event).line("Not accepted", issues.join("; ")),
-            EventKind::CheckFailed { check } => {
+            EventKind::CheckFailed { check, .. } => {
                 let text = "a result failed this check".to_owned();
-                self.refused(change, event).line("Not accepted", text).check(Some(check));
+                self.refused(change, event).line("Not accepted", text).check(check.get());
             }
             EventKind::LeaseEnded => {
                 self.open_try(change, step);
@@ -198,20 +201,20 @@ impl Builder<'_> {
                     entry.said("Reason", Some(reason)).line("Holder", holder.clone());
                 });
             }
-            EventKind::Escalated { note, group, stops_action } => {
-                self.escalate(change, event, note, group, *stops_action);
+            EventKind::Escalated(escalated) => self.escalate(change, event, escalated),
+            EventKind::Answered(answer) if answer.needs_second_person && answer.item.is_some() => {
+                said(self, Act::AllowedFirst, "Note", answer.note.as_deref().unwrap_or_default());
             }
-            EventKind::Answered { note, awaits_second_person: true } => said(self, Act::AllowedFirst, "Note", note),
             EventKind::CallMadeByHand(call) => self.add_made_by_hand(change, event, call),
-            EventKind::CheckEscalated { work, check, group } => {
-                self.conclude(change, event, Act::Submitted, &work.by, |entry| {
+            EventKind::CheckEscalated { work, check, group, .. } => {
+                self.conclude(change, event, Act::Submitted, &work.record.by, |entry| {
                     entry
-                        .record(work, wording.time.titles())
-                        .check(Some(check))
+                        .record(&work.record, wording.time.titles())
+                        .check(check.get())
                         .line("Escalated by the check to", (wording.name)(group));
                 });
             }
-            EventKind::Completed(record) => self.complete(change, event, record),
+            EventKind::Completed(completed) => self.complete(change, event, &completed.record),
             EventKind::Rewound { steps } => {
                 for step in steps {
                     self.supersede(step);
@@ -220,8 +223,10 @@ impl Builder<'_> {
                     self.void_approvals(steps);
                 }
             }
-            EventKind::Reassigned { from, to, reason } => self.add_move(change, event, (from, to), reason),
-            EventKind::EventHeld { name, data } => {
+            EventKind::Reassigned { assigned_before: from, assigned_to: to, reason } => {
+                self.add_move(change, event, (from, to), reason);
+            }
+            EventKind::EventHeld(SentEvent { name, data }) => {
                 self.push(change, event, Act::EventSent(name.clone()), &change.by).values(data);
             }
             EventKind::Overdue => _ = self.push(change, event, Act::Overdue, SERVER),
@@ -242,7 +247,7 @@ impl Builder<'_> {
             EventKind::HoldSet { reason } => said(self, Act::HoldSet, "Reason", reason),
             EventKind::HoldReleased { reason } => said(self, Act::HoldReleased, "Reason", reason),
             EventKind::StopRequested { reason } => said(self, Act::StopRequested, "Reason", reason),
-            EventKind::ReaderRemoved { reader } => said(self, Act::ReaderRemoved, "Reader", reader),
+            EventKind::ReaderRemoved { reader, .. } => said(self, Act::ReaderRemoved, "Reader", reader),
             EventKind::StopDeclined { reason } => said(self, Act::StopDeclined, "Reason", reason),
             EventKind::Restored { summary, undone } => {
                 self.push(change, event, Act::Restored, SERVER).restore(summary, undone);
@@ -253,7 +258,7 @@ impl Builder<'_> {
                 let approvals: Vec<_> = lacking.iter().map(|approval| wording.time.titles().step(approval)).collect();
                 self.push(change, event, Act::Blocked, SERVER).line("Its gate needs", approvals.join(", "));
             }
-            EventKind::CallBegun(call) if call.rule.get("announcedAt").is_some() => {
+            EventKind::CallBegun(call) if call.rule().announced_at.is_present() => {
                 self.add_announced(change, event, call);
             }
             EventKind::CallBegun(call) => self.add_call(change, step, call),
@@ -263,22 +268,22 @@ impl Builder<'_> {
             EventKind::CallRepeated(call) => self.repeat_call(change, step, call),
             EventKind::CallSettled(call) => self.settle_call(change, event, call),
             EventKind::CallOmitted { tool } => self.omit_call(step, tool),
-            EventKind::ReceiptIssued { expires } => self.add_receipt(change, step, expires),
+            EventKind::ReceiptIssued { expires_at } => self.add_receipt(change, step, expires_at),
             EventKind::CallFreed(call) => self.free_call(change, event, call),
-            EventKind::ActionProposed(call) if !is_amendment(change) => {
+            EventKind::ActionProposed { call, .. } if !is_amendment(change) => {
                 self.open_try(change, step).add_proposal(call, wording.time);
             }
-            EventKind::ActionsAmended { amendment, replaced } => self.amend(change, event, amendment, replaced),
-            EventKind::ActionSkipped(call) => self.skip_action(change, event, call),
+            EventKind::ActionsAmended(amendment) => self.amend(change, event, amendment),
+            EventKind::ActionSkipped { action, tool, note } => self.skip_action(change, event, *action, tool, note),
             EventKind::ActionsWithdrawn { actions } => {
                 self.open_try(change, step).entry.line(WITHDRAWN, actions::numbers(actions));
             }
             EventKind::ActionsFixed { actions } => self.fix_actions(step, actions),
-            EventKind::CallsShown { actions } => {
+            EventKind::CallsShown { actions, .. } => {
                 let is_question = change
                     .events
                     .iter()
-                    .any(|other| other.step == event.step && matches!(other.kind, EventKind::Escalated { .. }));
+                    .any(|other| other.step == event.step && matches!(other.kind, EventKind::Escalated(_)));
                 self.add_consequence(
                     if is_question { "About" } else { "Shown for approval" },
                     actions::numbers(actions),
@@ -288,20 +293,20 @@ impl Builder<'_> {
             EventKind::Commented(comment) => self.add_comment(change, event, comment),
             EventKind::OneOfSeveral { count } => self.add_consequence(ONE_OF_SEVERAL, format!("{count} at once")),
             EventKind::VerdictHidden => self.add_consequence("Blind sample", BLIND.to_owned()),
-            EventKind::Other(name) => _ = self.push(change, event, Act::Unknown(name.clone()), &change.by),
+            EventKind::Other => _ = self.push(change, event, Act::Unknown(event.what.clone()), &change.by),
             // The events around these tell all about them.
             EventKind::Passed
-            | EventKind::Answered { awaits_second_person: false, .. }
-            | EventKind::ActionProposed(_)
-            | EventKind::ApprovalsVoided
-            | EventKind::ToolDescribed
+            | EventKind::Answered(_)
+            | EventKind::ActionProposed { .. }
+            | EventKind::ApprovalsVoided { .. }
+            | EventKind::ToolDescribed { .. }
             | EventKind::RefusalExplained(_)
             | EventKind::Joined
             | EventKind::CheckStarted
             | EventKind::CheckEnded
-            | EventKind::RuleHeld
+            | EventKind::RuleHeld { .. }
             | EventKind::SampleEnded
-            | EventKind::TokensUsed
+            | EventKind::TokensUsed { .. }
             | EventKind::PauseEnded => {}
         }
     }
@@ -343,7 +348,7 @@ impl Builder<'_> {
         }
     }
 
-    fn add_move(&mut self, change: &Change, event: &Event, (from, to): (&AssignedTo, &AssignedTo), reason: &str) {
+    fn add_move(&mut self, change: &Change, event: &Event, (from, to): (&Assignee, &Assignee), reason: &str) {
         let wording = self.wording;
         let moved = format!("from {} to {}", (wording.name)(from.name()), (wording.name)(to.name()));
         let (act, reason) = match reason {
@@ -402,7 +407,9 @@ impl Builder<'_> {
         }
     }
 
-    fn escalate(&mut self, change: &Change, event: &Event, note: &str, group: &str, stops_action: bool) {
+    fn escalate(&mut self, change: &Change, event: &Event, escalated: &Escalated) {
+        let Escalated { note, group, question, action, .. } = escalated;
+        let stops_action = if question.is_present() { action.is_some() } else { notes::stops_action(note) };
         let group = (self.wording.name)(group);
         let open = self.tries.get_mut(event.step.as_deref().unwrap_or_default());
         if let Some(open) = open.filter(|_| stops_action) {

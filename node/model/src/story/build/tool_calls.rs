@@ -2,30 +2,31 @@
 
 use std::collections::BTreeSet;
 
-use agentprocess::json::Value;
 use quorate_proto::call_state::{CallNews, CallState};
-use quorate_proto::tools::CallOutcome;
+use quorate_proto::tools::{CallAnswer, CallOutcome};
+use quorate_proto::views::{CallEvent, Objection};
+use quorate_views::Lenient;
 
 use super::{ATTEMPTED, Builder, POSSIBLY_TWICE, READ, RECEIPT, REFUSED_CALL, REPEATED_CALL, Try};
 use crate::story::calls::StepCalls;
 use crate::story::entry::CALL;
 use crate::story::{Act, Fact, actions};
 use crate::view::shown::AnyFormat;
-use crate::view::{Change, Event, EventKind, ToolCall};
+use crate::view::{Change, Event, EventKind, tool_calls};
 
 const NO_OUTCOME: &str = " → unknown";
 
 impl Try {
-    pub(super) fn add_read(&mut self, call: &ToolCall) {
-        self.entry.line(READ, format!("{call} → {}", call.outcome_text(false)));
+    pub(super) fn add_read(&mut self, call: &CallEvent) {
+        self.entry.line(READ, format!("{} → {}", tool_calls::text(call), tool_calls::outcome_text(call, false)));
     }
 
-    pub(super) fn add_proposal(&mut self, call: &ToolCall, format: AnyFormat<'_>) {
+    pub(super) fn add_proposal(&mut self, call: &CallEvent, format: AnyFormat<'_>) {
         self.actions.propose(&mut self.entry, call, format);
     }
 
     /// Returns false if the try has no line for this call.
-    fn add_outcome(&mut self, number: u32, outcome: &str, made_action: Option<u32>) -> bool {
+    fn add_outcome(&mut self, number: u64, outcome: &str, made_action: Option<u64>) -> bool {
         let start = format!("{number}. ");
         let is_begun = |fact: &Fact| matches!(fact, Fact::Line { label: CALL, text } if text.starts_with(&start) && text.ends_with(NO_OUTCOME));
         let Some(position) = self.entry.facts.iter().position(is_begun) else { return false };
@@ -47,67 +48,71 @@ impl Builder<'_> {
     }
 
     /// A record from before feature level 6 has only the message that the agent got.
-    pub(super) fn add_refusal(&mut self, change: &Change, step: &str, call: &ToolCall) {
+    pub(super) fn add_refusal(&mut self, change: &Change, step: &str, call: &CallEvent) {
         let explained = change.events.iter().find_map(|event| {
             let EventKind::RefusalExplained(objection) = &event.kind else { return None };
-            Some(call.refusal_text(objection, self.wording.time))
+            Some(tool_calls::refusal_text(call, &Objection::read_lenient(objection), self.wording.time))
         });
         let entry = &mut self.open_try(change, step).entry;
         if let Some(text) = explained {
             entry.facts.push(Fact::Warning { label: REFUSED_CALL, text });
-            entry.line(ATTEMPTED, call.to_string());
+            entry.line(ATTEMPTED, tool_calls::text(call));
         } else {
-            entry.facts.push(Fact::Warning { label: REFUSED_CALL, text: format!("{call}. {}", call.reason) });
+            let text = format!("{}. {}", tool_calls::text(call), call.reason.as_deref().unwrap_or_default());
+            entry.facts.push(Fact::Warning { label: REFUSED_CALL, text });
         }
     }
 
-    pub(super) fn add_call(&mut self, change: &Change, step: &str, call: &ToolCall) {
+    pub(super) fn add_call(&mut self, change: &Change, step: &str, call: &CallEvent) {
         self.calls_of(step).begin(call, CallState::Unknown);
-        let others = call.rule.get("alsoAllowedBy").and_then(Value::as_array).unwrap_or_default();
-        let allowed_by = others.iter().chain(call.rule.get("allowedBy")).filter_map(Value::as_str);
-        let allowed_by: Vec<_> = allowed_by.map(self.wording.name).collect();
+        let allowed_by: Vec<_> = call.rule().overriders().map(self.wording.name).collect();
         let open = self.open_try(change, step);
-        open.calls.push(call.call);
+        open.calls.push(call.number());
         open.has_called_tools = true;
-        open.entry.line(CALL, format!("{}. {}{NO_OUTCOME}", call.call, actions::call_text(call)));
+        open.entry.line(CALL, format!("{}. {}{NO_OUTCOME}", call.number(), actions::call_text(call)));
         if !allowed_by.is_empty() {
             let people = allowed_by.join(" and ");
-            open.entry
-                .line("Made anyway", format!("The server had stopped call {}, and {people} allowed it.", call.call));
+            open.entry.line(
+                "Made anyway",
+                format!("The server had stopped call {}, and {people} allowed it.", call.number()),
+            );
         }
     }
 
-    pub(super) fn add_announced(&mut self, change: &Change, event: &Event, call: &ToolCall) {
+    pub(super) fn add_announced(&mut self, change: &Change, event: &Event, call: &CallEvent) {
         self.calls_of(event.step.as_deref().unwrap_or_default()).begin(call, CallState::Unknown);
-        let text = format!("{}. {}{NO_OUTCOME}", call.call, actions::call_text(call));
+        let text = format!("{}. {}{NO_OUTCOME}", call.number(), actions::call_text(call));
         self.push(change, event, Act::CallAnnounced, &change.by).line(CALL, text);
     }
 
-    pub(super) fn add_made_by_hand(&mut self, change: &Change, event: &Event, call: &ToolCall) {
+    pub(super) fn add_made_by_hand(&mut self, change: &Change, event: &Event, call: &CallEvent) {
         self.calls_of(event.step.as_deref().unwrap_or_default()).begin(call, CallState::MadeByHand);
-        let text = format!("{}. {}", call.call, actions::call_text(call));
-        self.push(change, event, Act::MadeByHand, &change.by).line(CALL, text).said("Reference", Some(&call.result));
+        let text = format!("{}. {}", call.number(), actions::call_text(call));
+        self.push(change, event, Act::MadeByHand, &change.by)
+            .line(CALL, text)
+            .said("Reference", call.result.as_deref());
     }
 
-    pub(super) fn skip_action(&mut self, change: &Change, event: &Event, call: &ToolCall) {
-        let text = format!("action {}, of {}", call.action.unwrap_or_default(), call.tool);
-        self.push(change, event, Act::ActionSkipped, &change.by).line("Skipped", text).said("Note", Some(&call.note));
+    pub(super) fn skip_action(&mut self, change: &Change, event: &Event, action: u64, tool: &str, note: &str) {
+        let text = format!("action {action}, of {tool}");
+        self.push(change, event, Act::ActionSkipped, &change.by).line("Skipped", text).said("Note", Some(note));
     }
 
     /// The outcome joins its call while that try is open. A later one is an act of its own.
-    pub(super) fn end_call(&mut self, change: &Change, event: &Event, call: &ToolCall) {
+    pub(super) fn end_call(&mut self, change: &Change, event: &Event, call: &CallEvent) {
         let step = event.step.as_deref().unwrap_or_default();
-        let outcome = call.outcome_text(self.calls_of(step).has_success_rule(call.call));
-        let made_action = self.calls_of(step).action(call.call).filter(|_| call.outcome.as_deref() == Some("done"));
-        if !self.tries.get_mut(step).is_some_and(|open| open.add_outcome(call.call, &outcome, made_action)) {
-            let text = format!("{}. {} → {outcome}", call.call, call.tool);
+        let outcome = tool_calls::outcome_text(call, self.calls_of(step).has_success_rule(call.number()));
+        let made_action =
+            self.calls_of(step).action(call.number()).filter(|_| call.outcome.get() == Some(CallOutcome::Done));
+        if !self.tries.get_mut(step).is_some_and(|open| open.add_outcome(call.number(), &outcome, made_action)) {
+            let text = format!("{}. {} → {outcome}", call.number(), call.tool);
             self.push(change, event, Act::CallEnded, &change.by).line(CALL, text);
         }
-        let outcome = call.outcome.as_deref().and_then(CallOutcome::parse).unwrap_or(CallOutcome::Unknown);
-        self.learn(step, call.call, CallNews::Ended(outcome));
+        let outcome = call.outcome.get().unwrap_or(CallOutcome::Unknown);
+        self.learn(step, call.number(), CallNews::Ended(outcome));
     }
 
-    fn learn(&mut self, step: &str, number: u32, news: CallNews) {
+    fn learn(&mut self, step: &str, number: u64, news: CallNews) {
         if self.calls_of(step).learn(number, news)
             && let Some(entry) = self.entries.last_mut()
         {
@@ -116,38 +121,38 @@ impl Builder<'_> {
         }
     }
 
-    pub(super) fn free_call(&mut self, change: &Change, event: &Event, call: &ToolCall) {
-        self.learn(event.step.as_deref().unwrap_or_default(), call.call, CallNews::Freed);
-        let text = format!("{}, of {}", call.call, call.tool);
+    pub(super) fn free_call(&mut self, change: &Change, event: &Event, call: &CallEvent) {
+        self.learn(event.step.as_deref().unwrap_or_default(), call.number(), CallNews::Freed);
+        let text = format!("{}, of {}", call.number(), call.tool);
         self.push(change, event, Act::CallFreed, &change.by)
             .line("Freed call", text)
-            .said("Reason", Some(&call.reason));
+            .said("Reason", call.reason.as_deref());
     }
 
-    pub(super) fn repeat_call(&mut self, change: &Change, step: &str, call: &ToolCall) {
-        let is_done = self.calls_of(step).is_done(call.call);
+    pub(super) fn repeat_call(&mut self, change: &Change, step: &str, call: &CallEvent) {
+        let is_done = self.calls_of(step).is_done(call.number());
         let open = self.open_try(change, step);
-        open.calls.extend(is_done.then_some(call.call));
-        let text = format!("The agent got the recorded result of call {}, of {}.", call.call, call.tool);
+        open.calls.extend(is_done.then_some(call.number()));
+        let text = format!("The agent got the recorded result of call {}, of {}.", call.number(), call.tool);
         open.entry.line(REPEATED_CALL, text);
     }
 
-    pub(super) fn settle_call(&mut self, change: &Change, event: &Event, call: &ToolCall) {
-        let (act, answer, note) = match call.answer.as_str() {
-            "happened" => (Act::CallSettled, "It happened", "Reference"),
-            "not_happened" => (Act::CallSettled, "It did not happen", "Note"),
-            "skip" => (Act::CallSettled, "It did not happen, and is skipped", "Note"),
-            _ if call.needs_second_person => (Act::SecondEffect, "A second person must agree", "Reason"),
-            _ => (Act::SecondEffect, "It may be made once more", "Reason"),
+    pub(super) fn settle_call(&mut self, change: &Change, event: &Event, call: &CallEvent) {
+        let (act, answer, note) = match call.answer.get() {
+            Some(CallAnswer::Happened) => (Act::CallSettled, "It happened", "Reference"),
+            Some(CallAnswer::NotHappened) => (Act::CallSettled, "It did not happen", "Note"),
+            Some(CallAnswer::Skip) => (Act::CallSettled, "It did not happen, and is skipped", "Note"),
+            _ if call.needs_second_person() => (Act::SecondEffect, "A second person must agree", "Reason"),
+            Some(CallAnswer::Again) | None => (Act::SecondEffect, "It may be made once more", "Reason"),
         };
         let step = event.step.as_deref().unwrap_or_default();
-        let action = self.calls_of(step).action(call.call).map(|action| format!(" (action {action})"));
-        let text = format!("call {}, of {}{}", call.call, call.tool, action.unwrap_or_default());
-        self.push(change, event, act, &change.by).line(answer, text).said(note, Some(&call.note));
-        if call.answer == "happened" {
-            self.learn(step, call.call, CallNews::Happened);
-        } else if !call.needs_second_person {
-            self.learn(step, call.call, CallNews::Freed);
+        let action = self.calls_of(step).action(call.number()).map(|action| format!(" (action {action})"));
+        let text = format!("call {}, of {}{}", call.number(), call.tool, action.unwrap_or_default());
+        self.push(change, event, act, &change.by).line(answer, text).said(note, call.note.as_deref());
+        if call.answer.get() == Some(CallAnswer::Happened) {
+            self.learn(step, call.number(), CallNews::Happened);
+        } else if !call.needs_second_person() {
+            self.learn(step, call.number(), CallNews::Freed);
         }
     }
 
@@ -160,7 +165,7 @@ impl Builder<'_> {
     }
 
     /// It follows the completion of its step, too.
-    pub(super) fn fix_actions(&mut self, step: &str, numbers: &[u32]) {
+    pub(super) fn fix_actions(&mut self, step: &str, numbers: &[u64]) {
         if let Some(done) = self.entries.iter_mut().rfind(|entry| entry.step.as_deref() == Some(step)) {
             done.line("Final proposal", actions::numbers(numbers));
             // A step that has only read and proposed has had no effect.

@@ -11,7 +11,7 @@ use super::builder::Builder;
 use super::headline::{brief, in_sentence, quoted};
 use super::{Call, Headline};
 use crate::sentence::{list, quantity, title};
-use crate::view::actions::{Action, Amendment, Objection, ObjectionKind, Reason};
+use crate::view::actions::{Action, AttributedAmendment, Objection, ObjectionKind, Reason};
 use crate::view::shown::AnyFormat;
 use crate::view::visible::visible;
 use crate::view::{Actions, money};
@@ -137,7 +137,7 @@ fn requirement(check: &Reason, is_first: bool, action: &Action, call: &Call, for
     if action.secrets.iter().any(|secret| overlaps(pointer, secret)) {
         return None;
     }
-    let limit = match (bound(check, action), &check.limit, &check.money) {
+    let limit = match (bound(check, action), check.limit.json(), &check.money) {
         (Some(bound), ..) => money::text(&bound, format.locale()),
         (None, Some(limit), _) if !limit.is_null() => brief(limit),
         (None, _, money) => return Some(format!("The rule allows no amount in {}.", money.as_ref()?.currency)),
@@ -145,7 +145,7 @@ fn requirement(check: &Reason, is_first: bool, action: &Action, call: &Call, for
     if is_first && relation == Relation::AtMost {
         return Some(format!("The limit is {limit}."));
     }
-    let comparison = Comparison { path: String::new(), relation, value: check.limit.clone().into() };
+    let comparison = Comparison { path: String::new(), relation, value: check.limit.get().into() };
     let found = if is_first { String::new() } else { format!(", and it was {}", call.brief(pointer)) };
     let name = in_sentence(&label(action, pointer));
     Some(format!("The rule requires that “{name}” {}{found}.", comparison.predicate_with(&limit)))
@@ -156,31 +156,33 @@ fn bound(check: &Reason, action: &Action) -> Option<Money> {
     check.bound.clone().or_else(|| {
         let rule = action.amount_at(check.pointer.as_deref()?)?;
         let totals = rule.totals(&[&action.arguments.clone().into()]).ok().filter(|totals| totals.len() == 1)?;
-        rule.money(Amount::of(check.limit.as_ref()?.as_number()?)?, totals.keys().next()?).ok()
+        rule.money(Amount::of(check.limit.json()?.as_number()?)?, totals.keys().next()?).ok()
     })
 }
 
 fn wrong_arguments(objection: &Objection, action: &Action) -> String {
-    let wrong = objection.expected.iter().map(|(name, expected)| {
+    let wrong = objection.expected.iter().flat_map(Object::iter).map(|(name, expected)| {
         let is_secret = action.secrets.iter().any(|secret| overlaps(&format!("/{name}"), secret));
         match action.arguments.get(name).filter(|_| !is_secret) {
             Some(found) => format!("{} was {}, and must be {}.", quoted(name), brief(found), brief(expected)),
             None => format!("{} did not have the value in the run.", quoted(name)),
         }
     });
-    let unknown = objection.unknown.iter().map(|name| format!("The argument {} is not allowed.", quoted(name)));
+    let unknown =
+        objection.unknown.iter().flatten().map(|name| format!("The argument {} is not allowed.", quoted(name)));
     wrong.chain(unknown).take(NAMED_MAX).collect::<Vec<_>>().join(" ")
 }
 
 /// The row of a corrected argument has both values.
-pub(super) fn amendment(amendment: &Amendment, actions: &Actions, format: AnyFormat<'_>) -> String {
+pub(super) fn amendment(attributed: &AttributedAmendment, actions: &Actions, format: AnyFormat<'_>) -> String {
+    let AttributedAmendment { by, amendment, .. } = attributed;
     let deed = if let Some(correction) = &amendment.correction {
         format!("corrected “{}”", label(&as_action(&correction.tool, &Object::new(), actions), &correction.pointer))
     } else {
-        let numbers: Vec<_> = amendment.left_out.iter().map(u32::to_string).collect();
+        let numbers: Vec<_> = amendment.left_out.iter().map(u64::to_string).collect();
         format!("left out {} {}", if numbers.len() == 1 { "action" } else { "actions" }, list(&numbers))
     };
     let note = amendment.note.split_whitespace().collect::<Vec<_>>().join(" ");
     let note = if note.is_empty() { note } else { format!(" Note: “{note}”") };
-    visible(&format!("{} {deed}.{note}", format.person(&amendment.by)))
+    visible(&format!("{} {deed}.{note}", format.person(by)))
 }

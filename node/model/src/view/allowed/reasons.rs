@@ -33,14 +33,15 @@ fn with_amounts(reason: &Reason, actions: &Actions, format: AnyFormat<'_>) -> Op
     let title = of_tool.first()?.title(pointer);
     let name = title.unwrap_or(pointer.trim_start_matches('/'));
     let relation = relation.replace('_', " ");
-    let subject = match (reason.count, title) {
+    let subject = match (reason.count.unwrap_or(0), title) {
         (1, Some(title)) => title.to_owned(),
         (1, None) => format!("The argument {name}"),
         _ => format!("The sum of {name}"),
     };
+    let is_known = reason.is_known == Some(true);
     let sentence = |value: &Money, bound: &Money| {
         let [value, bound] = [value, bound].map(|it| money::text(it, format.locale()));
-        reason.is_known.then(|| format!("{subject} is {value}, which is {relation} {bound}."))
+        is_known.then(|| format!("{subject} is {value}, which is {relation} {bound}."))
     };
     if let Some(value) = &reason.money {
         let Some(bound) = &reason.bound else {
@@ -50,7 +51,7 @@ fn with_amounts(reason: &Reason, actions: &Actions, format: AnyFormat<'_>) -> Op
         return sentence(value, bound);
     }
     // Below feature level 6, and for a plain sum of several currencies, a reason has only the tool's numbers.
-    let rule = of_tool.first()?.amount_at(pointer).filter(|_| reason.is_known)?;
+    let rule = of_tool.first()?.amount_at(pointer).filter(|_| is_known)?;
     let mut codes = BTreeSet::new();
     for action in &of_tool {
         for money in rule.each(&[&action.arguments.clone().into()]) {
@@ -61,5 +62,5 @@ fn with_amounts(reason: &Reason, actions: &Actions, format: AnyFormat<'_>) -> Op
         return Some(format!("The values of {name}, in several currencies, are {relation} the limit of the rule."));
     }
     let read = |value: Option<&Value>| rule.money(Amount::of(value?.as_number()?)?, codes.first()?).ok();
-    sentence(&read(reason.value.as_ref())?, &read(reason.limit.as_ref())?)
+    sentence(&read(reason.value.json())?, &read(reason.limit.json())?)
 }

@@ -7,7 +7,7 @@ use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use quorate_audit::record::Chain;
+use quorate_audit::record::{Chain, LineKind, SignatureLine};
 use quorate_env::object_storage::LineStream;
 use quorate_proto::{AuditKey, GroupId, Query, QueryAnswer, Refusal, codec};
 use quorate_statemachine::catalog::read::{self as catalog, AuditRow};
@@ -80,13 +80,14 @@ impl Api {
             if entries == 0 && continues {
                 return Ok(());
             }
-            let mut fields = Object::new();
-            fields.set("next", URL_SAFE_NO_PAD.encode(codec::encode(&position)));
-            fields.set("organization", org).set("until", until.to_string());
-            if let Some(since) = range.since {
-                fields.set("since", since.to_string());
-            }
-            api.sign(&mut lines, fields).await
+            let signature = SignatureLine {
+                next: Some(URL_SAFE_NO_PAD.encode(codec::encode(&position))),
+                organization: Some(org),
+                until: Some(until.to_string()),
+                since: range.since.map(|since| since.to_string()),
+                ..SignatureLine::default()
+            };
+            api.sign(&mut lines, signature).await
         }))
     }
 
@@ -113,7 +114,7 @@ impl Api {
                 break;
             };
             source.after = key;
-            lines.add("entry", entry).await?;
+            lines.add(LineKind::Entry, entry).await?;
             written += 1;
         }
         Ok((written, sources.into_iter().map(|source| (source.group, source.after)).collect()))

@@ -6,6 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::future::try_join_all;
 use quorate_model::sentence::subject_name;
+use quorate_proto::views::AuditEntry;
 use quorate_proto::{AuditKey, GroupId, Query, QueryAnswer, Refusal, RunId, codec};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read as catalog;
@@ -74,8 +75,8 @@ impl Api {
             }
             source.after = key;
             (read, page.read_to) = (read + 1, Some(key.at));
-            if let Some(name) = entry.get("by").and_then(Value::as_str).and_then(|by| names.find(by)) {
-                entry.set("byName", name);
+            if let Some(name) = entry.get(AuditEntry::BY).and_then(Value::as_str).and_then(|by| names.find(by)) {
+                entry.set(AuditEntry::BY_NAME, name);
             }
             if text.is_empty() || contains(&entry, &text) {
                 page.entries.push(entry);
@@ -137,14 +138,14 @@ impl Api {
         let cases = self.cases(&server_reader(org), runs).await;
         for (_, entry) in &mut source.entries {
             if let Some((field, value)) = run_of(entry).and_then(|run| cases.get(&run)?.subject.as_ref()) {
-                entry.set("case", subject_name(field, value));
+                entry.set(AuditEntry::CASE, subject_name(field, value));
             }
         }
     }
 }
 
 fn run_of(entry: &Object) -> Option<RunId> {
-    entry.get("run")?.as_str()?.parse().ok()
+    entry.get(AuditEntry::RUN)?.as_str()?.parse().ok()
 }
 
 /// The same for `check_vendor` and “Check vendor”.

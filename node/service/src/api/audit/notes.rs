@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Object;
 use quorate_proto::catalog::{AuditNote, CatalogCommand, ChangeId};
+use quorate_proto::views::{Change, Event, EventKind};
 use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Refusal, RunId, codec};
 use quorate_statemachine::catalog::executed;
+use quorate_views::Lenient;
 use sha2::{Digest as _, Sha256};
 
 use crate::api::access::server_reader;
@@ -75,15 +77,17 @@ impl Api {
 
 /// Such as "2027-03-18T09:00:00Z u7 approved release".
 fn acts(change: &Object) -> Vec<String> {
-    fn text<'a>(fields: &'a Object, name: &str) -> Option<&'a str> {
-        fields.get(name).and_then(Value::as_str)
-    }
-    let events = change.get("events").and_then(Value::as_array).unwrap_or_default().iter().filter_map(Value::as_object);
-    let act = |event: &Object| {
-        let what = text(event, "what").filter(|what| ["started", "completed", "reassigned", "ended"].contains(what))?;
-        let decision = event.get("record").and_then(Value::as_object).and_then(|record| text(record, "decision"));
-        let parts = [text(change, "at"), text(change, "by"), decision.or(Some(what)), text(event, "step")];
-        Some(parts.into_iter().flatten().collect::<Vec<_>>().join(" "))
+    let change = Change::read_lenient(change);
+    let act = |event: &Event| {
+        let decision = if let EventKind::Completed(completed) = &event.kind {
+            completed.record.decision.as_str()
+        } else if matches!(event.kind, EventKind::Started(_) | EventKind::Reassigned { .. } | EventKind::Ended { .. }) {
+            None
+        } else {
+            return None;
+        };
+        let step = event.step.as_ref().map(|step| format!(" {step}")).unwrap_or_default();
+        Some(format!("{} {} {}{step}", change.at, change.by, decision.unwrap_or(&event.what)))
     };
-    events.filter_map(act).collect()
+    change.events.iter().filter_map(act).collect()
 }

@@ -1,12 +1,15 @@
 //! Completes the record of a restored run. Its journal names the restore, but only the catalog has the skipped items and the release.
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
-use quorate_proto::{AuditKey, EventName, GroupId, Refusal, RunId};
+use quorate_model::admin::RecordItem;
+use quorate_proto::views::{Change, EventKind};
+use quorate_proto::{AuditKey, GroupId, Refusal, RunId};
 use quorate_statemachine::catalog::read::audit_rows_after;
 use quorate_statemachine::catalog::restore_log::{RELEASED, SKIPPED};
 use quorate_statemachine::catalog::rows::AuditAction;
 use quorate_statemachine::store::{Fatal, Read};
+use quorate_views::Lenient;
 
 use crate::api::Api;
 
@@ -16,9 +19,9 @@ const ENTRIES_PER_READ: usize = 500;
 
 /// The time of a change that a restore has made. The first change is the start of a run that repeats a lost one.
 pub(super) fn restored_at(change: &Object) -> Option<Timestamp> {
-    let first = change.get("events")?.as_array()?.first()?.as_object()?;
-    let is_restore = first.get("what")?.as_str()? == EventName::Restored.as_str();
-    Timestamp::parse(change.get("at")?.as_str()?).filter(|_| is_restore)
+    let change = Change::read_lenient(change);
+    let is_restore = matches!(change.kinds().next()?, EventKind::Restored { .. });
+    Timestamp::parse(&change.at).filter(|_| is_restore)
 }
 
 impl Api {
@@ -55,10 +58,14 @@ fn until_release(catalog: &dyn Read, org: &str, run: RunId, since: Timestamp) ->
             if !has_begun || !(note.what == RELEASED || (note.what == SKIPPED && note.run == Some(run))) {
                 continue;
             }
-            let mut entry = Object::new();
-            entry.set("at", row.at.to_string()).set("by", row.by).set("what", note.what.as_str());
-            entry.set("changes", note.details.into_iter().map(Value::from).collect::<Vec<_>>());
-            entries.push(entry);
+            let item = RecordItem {
+                at: row.at.to_string(),
+                by: row.by,
+                what: note.what.clone(),
+                changes: Some(note.details),
+                ..RecordItem::default()
+            };
+            entries.push(item.to_entry());
             if note.what == RELEASED {
                 return Ok(entries);
             }

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use agentprocess::json::Object;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use quorate_audit::record::{AuditKey, Chain};
+use quorate_audit::record::{AuditKey, Chain, DataLine, FileLine, LineKind, RunLine, SignatureLine, VersionLine};
 use quorate_env::object_storage::LineStream;
 use quorate_proto::{Code, FileId, GroupId, JournalPart, Query, QueryAnswer, Refusal, RunId};
 use quorate_raft::groups::GroupState;
@@ -46,20 +45,18 @@ impl Api {
         };
         let found = self.read(GroupId::Catalog, read).await?;
         let (version, source) = found.ok_or_else(|| retry("this node does not know the process of this run yet"))?;
-        let (mut header, mut process) = (Object::new(), Object::new());
-        header.set("run", run.to_string()).set("organization", org);
-        process.set("process", version.process.name).set("version", u64::from(number));
-        process.set("hash", version.hash).set("source", source);
+        let header = RunLine { run: run.to_string(), organization: org.to_owned() };
+        let process = VersionLine { process: version.process.name, version: number.into(), hash: version.hash, source };
         let (api, org) = (Arc::clone(self), org.to_owned());
         Ok(stream(Chain::default(), |mut lines| async move {
             let _permits = permits;
-            lines.add("run", header).await?;
-            lines.add("version", process).await?;
+            lines.add(LineKind::Run, header).await?;
+            lines.add(LineKind::Version, process).await?;
             let files = api.write_changes(&mut lines, &org, run, first).await?;
             for file in files {
                 api.write_file(&mut lines, &org, file).await?;
             }
-            api.sign(&mut lines, Object::new()).await
+            api.sign(&mut lines, SignatureLine::default()).await
         }))
     }
 
@@ -95,13 +92,13 @@ impl Api {
             files.extend(part.files);
             restores.extend(part.changes.iter().filter_map(restored_at));
             for change in part.changes {
-                lines.add("change", change).await?;
+                lines.add(LineKind::Change, change).await?;
             }
             let Some(next) = part.next else { break };
             part = self.journal_part(org, run, next).await?;
         }
         for entry in self.restore_entries(org, run, &restores).await? {
-            lines.add("entry", entry).await?;
+            lines.add(LineKind::Entry, entry).await?;
         }
         Ok(files)
     }
@@ -112,14 +109,15 @@ impl Api {
         while let Some(chunk) = next {
             let part = download.part(chunk).await.map_err(|error| file_refusal(file, error))?;
             if chunk == 0 {
-                let mut fields = Object::new();
-                fields.set("id", file.to_string()).set("fileName", part.file_name);
-                fields.set("contentType", part.content_type).set("sha256", hex(&part.sha256));
-                lines.add("file", fields).await?;
+                let start = FileLine {
+                    id: file.to_string(),
+                    file_name: part.file_name,
+                    content_type: part.content_type,
+                    sha256: hex(&part.sha256),
+                };
+                lines.add(LineKind::File, start).await?;
             }
-            let mut data = Object::new();
-            data.set("base64", STANDARD.encode(&part.bytes));
-            lines.add("data", data).await?;
+            lines.add(LineKind::Data, DataLine { base64: STANDARD.encode(&part.bytes) }).await?;
             next = part.next;
         }
         Ok(())
@@ -134,10 +132,9 @@ impl Api {
     }
 
     /// Adds the signature at the end of a file.
-    pub(crate) async fn sign(&self, lines: &mut LineWriter, mut fields: Object) -> Result<(), Refusal> {
+    pub(crate) async fn sign(&self, lines: &mut LineWriter, fields: SignatureLine) -> Result<(), Refusal> {
         let key = AuditKey::new(&self.signing_key().await?.sign(KeyUse::AUDIT, &[]));
-        fields.set("at", self.clock.now().to_string());
-        lines.sign(&key, fields).await
+        lines.sign(&key, SignatureLine { at: self.clock.now().to_string(), ..fields }).await
     }
 
     /// The public keys that sign records and audit logs, newest last.

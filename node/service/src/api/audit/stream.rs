@@ -1,10 +1,10 @@
 //! Produces the lines of a file while they are read, so that a file of any size needs little memory.
 
-use agentprocess::json::Object;
 use futures_util::stream::{self, StreamExt as _};
-use quorate_audit::record::{AuditKey, Chain};
+use quorate_audit::record::{AuditKey, Chain, LineKind, SignatureLine};
 use quorate_env::object_storage::LineStream;
 use quorate_proto::{Code, Refusal};
+use quorate_views::Fields;
 use tokio::sync::mpsc;
 use tokio::task::{JoinError, JoinHandle};
 
@@ -15,13 +15,13 @@ pub struct LineWriter {
 }
 
 impl LineWriter {
-    pub async fn add(&mut self, kind: &str, fields: Object) -> Result<(), Refusal> {
-        let line = self.chain.line(kind, fields);
+    pub async fn add(&mut self, kind: LineKind, fields: impl Fields) -> Result<(), Refusal> {
+        let line = self.chain.line(kind.as_str(), fields.into_object());
         self.send(line).await
     }
 
-    pub async fn sign(&mut self, key: &AuditKey, fields: Object) -> Result<(), Refusal> {
-        let line = self.chain.sign(key, fields);
+    pub async fn sign(&mut self, key: &AuditKey, fields: SignatureLine) -> Result<(), Refusal> {
+        let line = self.chain.sign(key, fields.into_object());
         self.send(line).await
     }
 

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::{FieldType, Fields};
-use quorate_model::view::{self, InputFiles, RunView};
+use quorate_model::view::{self, Change, EventKind, InputFiles, RunView};
 use quorate_proto::shard::FileCheck;
 use quorate_proto::{Caller, CheckedInput, Code, FileId, FileInfo, GroupId, InputCheck, InputFile, Refusal};
 use quorate_statemachine::catalog::{bindings, read as catalog};
 use quorate_statemachine::shard::run::input_files::candidates;
+use quorate_views::Lenient;
 
 use crate::api::envelope::{self, Envelope, retry};
 use crate::api::{Api, FileInfos};
@@ -68,12 +69,17 @@ impl Api {
         let unexpected = || retry("unexpected answer of the shard");
         let id = run.run.id.parse().map_err(|_| unexpected())?;
         let first = self.last_changes(caller, id, Some(2)).await?.changes.pop().ok_or_else(unexpected)?;
-        let started = first.get("events").and_then(|events| events.as_array()?.first()?.as_object());
-        let Some(mut files) = started.and_then(|started| started.get("inputFiles")).cloned() else {
+        let started = Change::read_lenient(&first).events.into_iter().next().map(|event| event.kind);
+        let files = if let Some(EventKind::Started(started)) = started { started.input_files.0 } else { Vec::new() };
+        if files.is_empty() {
             return Ok(InputFiles::new());
-        };
-        self.own_signer(&caller.org, &self.signing_key().await?).add_to_input_files(&mut files);
-        view::read(&files).map_err(|_| unexpected())
+        }
+        let key = self.signing_key().await?;
+        let signer = self.own_signer(&caller.org, &key);
+        Ok(files
+            .into_iter()
+            .map(|(input, file)| (input, view::InputFile { url: signer.url(&file.id), ..file }))
+            .collect())
     }
 
     /// Of the given version, or the latest. It may be retired, since a repeated start still gets its original answer.

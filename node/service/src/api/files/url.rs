@@ -74,7 +74,7 @@ impl UrlSigner<'_> {
         }
     }
 
-    pub(crate) fn add_to_input_files(&self, files: &mut Value) {
+    fn add_to_input_files(&self, files: &mut Value) {
         let Value::Object(files) = files else { return };
         for (_, file) in files.iter_mut() {
             if let Value::Object(file) = file

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Object;
 use quorate_model::admin::FoundRun;
 use quorate_model::view;
 use quorate_proto::{Caller, FeatureLevels, InputCheck, InputFile, Query, QueryAnswer, Refusal, RunId};
+use quorate_views::Lenient;
 
 use crate::api::Api;
 use crate::api::envelope::invalid;
@@ -41,9 +42,10 @@ impl Api {
     /// The signed URL of a file. `None` unless a comment of the run has it.
     pub async fn comment_file_url(&self, reader: &Caller, run: RunId, file: &str) -> Result<Option<String>, Refusal> {
         let changes = self.long_journal(reader, run, None).await?.changes;
-        let events = changes.iter().filter_map(|change| change.get("events")?.as_array()?.first()?.as_object());
-        let mut files = events.filter_map(|event| event.get("file")?.as_object());
-        if !files.any(|found| found.get("id").and_then(Value::as_str) == Some(file)) {
+        let has_file = |change: view::Change| {
+            change.comment().and_then(|comment| comment.file.as_ref()).is_some_and(|found| found.id == file)
+        };
+        if !changes.iter().map(view::Change::read_lenient).any(has_file) {
             return Ok(None);
         }
         Ok(Some(self.own_signer(&reader.org, &self.signing_key().await?).url(file)))

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use agentprocess::json::{Object, Value};
-use quorate_model::view::{self, Change};
+use agentprocess::json::Object;
+use quorate_model::view::{Change, Journal};
 use quorate_proto::{Caller, JournalPart, Refusal, RunId};
 use quorate_statemachine::shard::refuse::run_not_found;
+use quorate_views::{Fields, View};
 
 use super::names::Names;
 use crate::api::Api;
@@ -27,40 +28,29 @@ impl Api {
         Ok(journal)
     }
 
-    /// The resource with the [`view::Journal`] of a run.
+    /// The resource with the [`Journal`] of a run.
     pub(crate) async fn read_journal(&self, reader: &Caller, run: &str) -> Envelope {
         match self.named_journal(reader, run).await {
-            Ok(journal) => envelope::ok(&journal.into()),
+            Ok(journal) => envelope::ok(&journal.into_json()),
             Err(refusal) => envelope::refused(&refusal),
         }
     }
 
-    async fn named_journal(&self, reader: &Caller, run: &str) -> Result<Object, Refusal> {
+    async fn named_journal(&self, reader: &Caller, run: &str) -> Result<Journal<Object>, Refusal> {
         let mut changes = self.long_journal(reader, run.parse().map_err(|_| run_not_found())?, None).await?.changes;
         let mut actors = BTreeSet::new();
         let mut cited = BTreeSet::new();
         for change in &mut changes {
             // Only operators see these, in the signed record.
-            change.remove("from");
-            change.remove("requestId");
-            let change: Change = view::read(change).map_err(|_| retry("unexpected answer of the shard"))?;
+            change.remove(Change::FROM);
+            change.remove(Change::REQUEST_ID);
+            let change = Change::read_fields(change).map_err(|_| retry("unexpected answer of the shard"))?;
             actors.extend(change.people().into_iter().map(str::to_owned));
             cited.extend(change.files().map(str::to_owned));
         }
-        let mut files = Object::new();
-        for (id, info) in self.file_infos(&reader.org, &cited).await? {
-            files.set(id.as_str(), info.name);
-        }
+        let files = self.file_infos(&reader.org, &cited).await?.into_iter().map(|(id, info)| (id, info.name)).collect();
         let names = Names::read(&*self.groups, &reader.org).await;
-        let mut people = Object::new();
-        for who in &actors {
-            if let Some(name) = names.find(who) {
-                people.set(who.as_str(), name);
-            }
-        }
-        let mut journal = Object::new();
-        journal.set("changes", changes.into_iter().map(Value::from).collect::<Vec<_>>());
-        journal.set("people", people).set("files", files);
-        Ok(journal)
+        let people = actors.iter().filter_map(|who| Some((who.clone(), names.find(who)?))).collect();
+        Ok(Journal { changes, people, files })
     }
 }

@@ -2,9 +2,11 @@
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Caller, CallerKind, Command, EventName, Grant, Refusal, RunId};
+use quorate_proto::views::{Change, EventKind};
+use quorate_proto::{Caller, CallerKind, Command, Grant, Refusal, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::submission::blind;
+use quorate_views::Lenient;
 
 use crate::api::Api;
 use crate::api::calls::route::group_of;
@@ -34,13 +36,10 @@ impl Api {
 
     /// For changes that go into a signed record, which cannot leave anything out.
     pub(crate) async fn guard_record(&self, run: RunId, changes: &[Object]) -> Result<(), Refusal> {
-        let events = changes.iter().filter_map(|change| change.get("events")?.as_array()).flatten();
-        let names: Vec<_> =
-            events.filter_map(|event| EventName::parse(event.as_object()?.get("what")?.as_str()?)).collect();
-        if names.contains(&EventName::VerdictHidden)
-            && !names.contains(&EventName::Ended)
-            && !names.contains(&EventName::Cancelled)
-        {
+        let changes: Vec<_> = changes.iter().map(Change::read_lenient).collect();
+        let kinds = || changes.iter().flat_map(Change::kinds);
+        let has_ended = kinds().any(|kind| matches!(kind, EventKind::Ended { .. } | EventKind::Cancelled { .. }));
+        if !has_ended && kinds().any(|kind| matches!(kind, EventKind::VerdictHidden)) {
             self.end_samples(run).await?;
         }
         Ok(())

@@ -49,8 +49,7 @@ impl Api {
         let from = cursor.map(read_position).transpose()?.map_or_else(Position::default, Position::after);
         let (rows, next) = self.list::<CallItem>(query, &from, page_of(limit)).await?;
         let next = next.map(|next| next.common().ok_or_else(|| retry(INCOMPLETE))).transpose()?;
-        let calls = rows.iter().map(|(_, row)| serde_json::from_str(&row.0.item.to_string()));
-        let calls = calls.collect::<Result<_, _>>();
+        let calls = rows.iter().map(|(_, row)| ListedCall::read(&row.0.item)).collect::<Result<_, _>>();
         let calls = calls.map_err(|error| retry(&format!("unexpected answer of the shard: {error}")))?;
         Ok((calls, next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)))))
     }

@@ -1,13 +1,11 @@
 //! Reads the recorded tool calls that people settle (TOOL-JOURNAL). Below feature level 5 it finds none.
 
-use agentprocess::json::Object;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_model::admin::{RunCalls, StuckStep, UnsettledQuery};
 use quorate_model::view;
 use quorate_proto::{Caller, FeatureLevels, Query, QueryAnswer, Refusal, RunId, StuckList, WorkListItem, codec};
 use quorate_statemachine::shard::refuse::run_not_found;
-use serde::de::DeserializeOwned;
 
 use super::search::read_position;
 use crate::api::Api;
@@ -36,7 +34,7 @@ impl Api {
         let QueryAnswer::ToolCalls(found) = self.query(group_of(run), query).await? else {
             return Err(retry("unexpected answer of the shard"));
         };
-        read(&found.ok_or_else(run_not_found)?)
+        RunCalls::read(&found.ok_or_else(run_not_found)?).map_err(unexpected)
     }
 
     /// The steps with calls that wait for a person, and the cursor of the next page. An owner gets those of their processes.
@@ -58,11 +56,16 @@ impl Api {
         if rows.is_empty() && next.as_ref().is_some_and(Position::is_partial) {
             return Err(retry("some shards do not answer"));
         }
-        let steps = rows.iter().filter_map(|(_, row)| row.item.as_object()).map(read).collect::<Result<_, _>>()?;
+        let steps = rows
+            .iter()
+            .filter_map(|(_, row)| row.item.as_object())
+            .map(view::read)
+            .collect::<Result<_, _>>()
+            .map_err(unexpected)?;
         Ok((steps, next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)))))
     }
 }
 
-fn read<T: DeserializeOwned>(answer: &Object) -> Result<T, Refusal> {
-    view::read(answer).map_err(|error| retry(&format!("unexpected answer of the shard: {error}")))
+fn unexpected(error: impl std::fmt::Display) -> Refusal {
+    retry(&format!("unexpected answer of the shard: {error}"))
 }

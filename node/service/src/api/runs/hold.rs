@@ -3,9 +3,11 @@
 use agentprocess::json::{Object, Value};
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Write};
-use quorate_proto::{Caller, EventName, Refusal, RunId};
+use quorate_proto::views::{Change, EventKind};
+use quorate_proto::{Caller, Refusal, RunId};
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::refuse::run_not_found;
+use quorate_views::Lenient;
 use sha2::{Digest, Sha256};
 
 use crate::api::Api;
@@ -43,13 +45,9 @@ impl Api {
 
 /// A hold would warn the subject of an inquiry, so only operators and auditors see it. The change stays, so that no revision is missing.
 pub(super) fn hide_hold(change: &mut Object) {
-    let is_hold = |event: &Object| {
-        let name = event.get("what").and_then(Value::as_str).and_then(EventName::parse);
-        matches!(name, Some(EventName::HoldSet | EventName::HoldReleased))
-    };
-    let events = change.get("events").and_then(Value::as_array).unwrap_or_default();
-    if events.iter().filter_map(Value::as_object).any(is_hold) {
-        change.set("events", Vec::<Value>::new()).set("by", quorate_statemachine::shard::change::SERVER);
-        change.remove("requestId");
+    let is_hold = |kind: &EventKind| matches!(kind, EventKind::HoldSet { .. } | EventKind::HoldReleased { .. });
+    if Change::read_lenient(change).kinds().any(is_hold) {
+        change.set(Change::EVENTS, Vec::<Value>::new()).set(Change::BY, quorate_statemachine::shard::change::SERVER);
+        change.remove(Change::REQUEST_ID);
     }
 }

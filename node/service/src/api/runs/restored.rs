@@ -3,7 +3,6 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_model::admin::{RESTORED_RUNS_MAX, RestoredQuery, RestoredRun, RestoredRuns};
-use quorate_model::view;
 use quorate_proto::{Caller, Query, QueryAnswer, Refusal, RestoredFilter, RunId, WorkKey, WorkListItem, codec};
 
 use super::search::read_position;
@@ -44,6 +43,6 @@ impl Api {
 }
 
 fn read(rows: &[(WorkKey, WorkListItem)]) -> Result<Vec<RestoredRun>, Refusal> {
-    let runs = rows.iter().filter_map(|(_, row)| row.item.as_object()).map(view::read);
+    let runs = rows.iter().map(|(_, row)| RestoredRun::read(&row.item));
     runs.collect::<Result<_, _>>().map_err(|error| retry(&format!("unexpected answer of the shard: {error}")))
 }

@@ -222,7 +222,7 @@ fn after_a_rejection_the_approver_sees_what_changed_and_no_threshold_applies() {
     let server = TestServer::new();
     let refund = start(&server, ABOVE_100);
     refund.assess(&[amount(4800), amount(5)], "ok");
-    assert_eq!(refund.shown().reasons[0].value, Some(4805.into()));
+    assert_eq!(refund.shown().reasons[0].value.get(), Some(4805.into()));
     let first = text(&refund.item(), "snapshot");
     refund.decide("fin", "rejected");
     let claim = refund.claim("assess");

@@ -255,7 +255,10 @@ fn a_report_belongs_to_the_result_of_its_claim() {
     let (server, run) = with_two_steps();
     let reports = || {
         let found = wait(server.api.reports(&caller("olga"), run.parse().unwrap())).unwrap();
-        found.iter().map(|(step, report)| format!("{step}: {report}")).collect::<Vec<_>>()
+        found
+            .iter()
+            .map(|(step, report)| format!("{step}: {}", quorate_model::view::report::text(report)))
+            .collect::<Vec<_>>()
     };
     let report = |token: &str, fields: &str, request: &str| {
         outcome(&call(&server, "a1", "quorate_report", token, &format!(r#",{fields},"requestId":"{request}""#)))

@@ -41,14 +41,14 @@ impl Api {
         };
         let state = self.groups.state_with_own_writes(group_of(token.run)).await?;
         let begun = view::begun(&state, token.run, token.step, number).map_err(|e| storage_error(&e))?;
-        let (begun, mut rule) = begun.ok_or_else(run_not_found)?;
+        let (begun, rule) = begun.ok_or_else(run_not_found)?;
         let own = receipts::of_action(&state, &self.definitions, &call.caller.org, &token, number);
         let receipt = match own.map_err(|e| storage_error(&e))? {
             Some(own) => Some(self.sign_receipt(own.statement, &call.public_url, state.at, own.lease_end)?),
             None => self.receipt_in(state, call, &token, Some(&begun.tool)).await?,
         };
         fields.set("tool", begun.tool).set("arguments", begun.arguments).set("receipt", receipt);
-        if let Some(pointer) = rule.remove("key_argument") {
+        if let Some(pointer) = rule.bound.key_argument {
             fields.set("keyArgument", pointer);
         }
         Ok(answer)

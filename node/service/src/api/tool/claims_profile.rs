@@ -9,6 +9,7 @@ use quorate_proto::shard::{Action, Token};
 use quorate_proto::{Caller, FeatureLevels, Query, QueryAnswer, Refusal, Report, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::{read, refuse};
+use quorate_views::View;
 
 use crate::api::calls::call::Call;
 use crate::api::calls::route::group_of;
@@ -104,7 +105,7 @@ impl Api {
         for step in &run.data.steps {
             let records = step.record.iter().map(|record| (true, record));
             for (is_current, record) in records.chain(step.history.iter().map(|record| (false, record))) {
-                let files = record.evidence.iter().filter(|item| item.is_file());
+                let files = record.evidence().iter().filter(|item| item.is_file());
                 cited.extend(files.map(|item| (step.id.as_str(), is_current, item)));
             }
         }
@@ -136,6 +137,6 @@ impl Api {
         let QueryAnswer::Reports(reports) = self.query(group_of(run), query).await? else {
             return Err(retry("unexpected answer of the shard"));
         };
-        view::read(&reports).map_err(|error| retry(&format!("unexpected answer of the shard: {error}")))
+        View::from_json(&reports.into()).map_err(|error| retry(&format!("unexpected answer of the shard: {error}")))
     }
 }

@@ -231,12 +231,11 @@ fn about_calls(
     let QueryAnswer::ToolCalls(Some(found)) = query::answer(state, definitions, state.at, &calls)? else {
         return Ok(None);
     };
-    let found: RunCalls =
-        view::read(&found).map_err(|error| Fatal(format!("run {run}: cannot read its calls: {error}")))?;
+    let found = RunCalls::read(&found).map_err(|error| Fatal(format!("run {run}: cannot read its calls: {error}")))?;
     let waiting: Vec<_> = found.calls.iter().filter(|call| call.unsettled).collect();
     if waiting.is_empty() {
         Ok(None)
-    } else if waiting.iter().all(|call| call.outcome == "failed") {
+    } else if waiting.iter().all(|call| call.has_failed()) {
         let note = format!("{step}: the rest of the step waits. Check that the call had no effect, and answer.");
         news("A tool call has failed:", note, "/calls")
     } else {

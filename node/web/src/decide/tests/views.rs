@@ -8,6 +8,7 @@ use quorate_model::story::{Act, Story, Wording};
 use quorate_model::view::instruction::in_utc;
 use quorate_model::view::{Change, ClosedItem, EventKind, RunView, read};
 use quorate_proto::catalog::ChangeId;
+use quorate_views::View;
 
 use super::*;
 use crate::test_support::api::wait;
@@ -124,7 +125,7 @@ fn without_each_field(parent: &str, value: &Value) -> Vec<(String, Value)> {
 }
 
 /// The fields whose absence neither fails nor changes a view. A field that the server renames shows up here.
-fn unread<T: Debug>(answers: &[Value], view: impl Fn(&Value) -> serde_json::Result<T>) -> String {
+fn unread<T: Debug, E: Debug>(answers: &[Value], view: impl Fn(&Value) -> Result<T, E>) -> String {
     let (mut sent, mut used) = (BTreeSet::new(), BTreeSet::new());
     for answer in answers {
         let whole = format!("{:?}", view(answer).unwrap());
@@ -144,19 +145,18 @@ fn each_field_and_event_of_the_server_is_read_or_listed_here() {
     let typed_part = |answer: &Value| {
         let mut view: RunView = read(answer)?;
         view.data.json = Value::Null;
-        Ok(view)
+        serde_json::Result::Ok(view)
     };
-    let of_views = ".body check.verdict decide.arguments decide.tool ended.at handoff.check";
-    let of_changes = ".requestId .revision check.verdict events.due events.expiresAt events.fires events.inputs \
-        events.mode events.process events.version";
-    let found = [unread(&views, typed_part), unread::<Change>(&changes, read), unread::<ClosedItem>(&closed, read)];
-    assert_eq!(found, [of_views, of_changes, ""]);
+    let of_views = ".body decide.arguments decide.tool ended.at handoff.check";
+    let found =
+        [unread(&views, typed_part), unread(&changes, Change::from_json), unread(&closed, ClosedItem::from_json)];
+    assert_eq!(found, [of_views, "", ""]);
     let renamed = views[0].to_string().replace(r#""progress":"#, r#""soFar":"#);
     let renamed = agentprocess::json::parse(renamed.as_bytes(), 100).unwrap();
     assert!(unread(&[renamed], typed_part).contains("handoff.soFar"));
 
-    let events = changes.iter().flat_map(|change| read::<Change>(change).unwrap().events);
-    let others = events.filter_map(|event| if let EventKind::Other(name) = event.kind { Some(name) } else { None });
+    let events = changes.iter().flat_map(|change| Change::from_json(change).unwrap().events);
+    let others = events.filter_map(|event| matches!(event.kind, EventKind::Other).then_some(event.what));
     assert_eq!(others.collect::<Vec<_>>(), [""; 0]);
 }
 
@@ -177,7 +177,7 @@ fn numbers_keep_their_digits_and_fields_their_order() {
     let ended = views.iter().map(|view| read::<RunView>(view).unwrap()).find(|view| view.run.has_ended()).unwrap();
     assert_eq!(ended.data.inputs.to_string(), INPUTS);
     assert_eq!(ended.data.records().map(|(step, _)| step).collect::<Vec<_>>(), ["write", "sign", "hear", "pause"]);
-    assert_eq!(ended.data.steps[0].history[0].output.to_string(), r#"{"size":1.50}"#);
+    assert_eq!(ended.data.steps[0].history[0].output().to_string(), r#"{"size":1.50}"#);
 }
 
 #[test]
@@ -194,7 +194,8 @@ fn each_result_and_decision_is_told_once_wherever_the_journal_is_cut() {
     let [views, changes, _] = answers();
     let view = views.iter().map(|view| read::<RunView>(view).unwrap()).find(|view| view.run.has_ended()).unwrap();
     // The last two are those of the cancelled run.
-    let changes: Vec<Change> = changes[..changes.len() - 2].iter().map(|change| read(change).unwrap()).collect();
+    let changes: Vec<Change> =
+        changes[..changes.len() - 2].iter().map(|change| Change::from_json(change).unwrap()).collect();
     for first in 0..=changes.len() {
         let story = Story::new(&view, &changes[first..], Wording { name: &str::to_owned, time: &in_utc });
         let told = story.entries.iter().filter(|entry| matches!(entry.act, Act::Done | Act::Approved | Act::Rejected));
