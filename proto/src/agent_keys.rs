@@ -41,14 +41,9 @@ impl AgentKey {
     /// A key is never a person.
     pub fn caller(&self, org: &str) -> Caller {
         let mut caller = Caller {
-            org: org.to_owned(),
-            kind: CallerKind::Agent,
-            id: self.identity(),
-            person: None,
-            groups: BTreeSet::new(),
-            operator: false,
             processes: (!self.processes.is_empty()).then(|| self.processes.keys().cloned().collect()),
             client: ClientInfo { address: None, id: Some(format!("key {}", self.id)) },
+            ..Caller::new(org, CallerKind::Agent, self.identity())
         };
         let steps = self
             .processes

@@ -1,14 +1,9 @@
 //! Rights and limits that an identity rule or an agent key gives to a caller (ACCESS).
-//!
-//! [`Caller`] is a released format and cannot get fields, so grants travel in `Caller::groups`. Each begins with a control
-//! character, which authentication accepts in no group.
 
 use std::collections::BTreeSet;
 
 use crate::forecast::{SEEN_BYTES_MAX, SEEN_MAX};
-use crate::{Caller, CallerKind, ClientInfo};
-
-const PREFIX: char = '\u{1}';
+use crate::{Caller, CallerKind};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Grant<'a> {
@@ -46,72 +41,17 @@ pub enum Grant<'a> {
     Saw(&'a str),
 }
 
-impl<'a> Grant<'a> {
-    /// Whether a name cannot be that of a group.
-    pub fn is_reserved(name: &str) -> bool {
-        name.starts_with(PREFIX)
-    }
-
-    /// Log entries hold these texts, so they never change.
-    fn encode(self) -> String {
-        match self {
-            Self::Auditor => format!("{PREFIX}auditor:"),
-            Self::Publishes(process) => format!("{PREFIX}publishes:{process}"),
-            Self::ClusterStatus => format!("{PREFIX}status:"),
-            Self::Backup => format!("{PREFIX}backup:"),
-            Self::Step { process, step } => format!("{PREFIX}step:{process}/{step}"),
-            Self::ActsFor(person) => format!("{PREFIX}for:{person}"),
-            Self::Key => format!("{PREFIX}key:"),
-            Self::Journal => format!("{PREFIX}journal:"),
-            Self::Actions => format!("{PREFIX}actions:"),
-            Self::Held => format!("{PREFIX}held:"),
-            Self::Blind => format!("{PREFIX}blind:"),
-            Self::Through(gateway) => format!("{PREFIX}through:{gateway}"),
-            Self::Saw(finding) => format!("{PREFIX}saw:{finding}"),
-            Self::CreatedBy(id) => format!("{PREFIX}by:{id}"),
-            Self::Trigger => format!("{PREFIX}trigger:"),
-        }
-    }
-
-    fn decode(text: &'a str) -> Option<Self> {
-        match text.strip_prefix(PREFIX)?.split_once(':')? {
-            ("auditor", _) => Some(Self::Auditor),
-            ("publishes", process) => Some(Self::Publishes(process)),
-            ("status", _) => Some(Self::ClusterStatus),
-            ("backup", _) => Some(Self::Backup),
-            ("step", path) => path.split_once('/').map(|(process, step)| Self::Step { process, step }),
-            ("for", person) => Some(Self::ActsFor(person)),
-            ("by", id) => Some(Self::CreatedBy(id)),
-            ("through", gateway) => Some(Self::Through(gateway)),
-            ("saw", finding) => Some(Self::Saw(finding)),
-            ("key", _) => Some(Self::Key),
-            ("journal", _) => Some(Self::Journal),
-            ("actions", _) => Some(Self::Actions),
-            ("held", _) => Some(Self::Held),
-            ("blind", _) => Some(Self::Blind),
-            ("trigger", _) => Some(Self::Trigger),
-            _ => None,
-        }
-    }
-}
-
 impl Caller {
     /// The agent as which a schedule or an inbound webhook calls tools (BINDINGS). Authentication refuses tokens with such an id.
     pub fn trigger(org: &str, process: &str, name: &str) -> Self {
-        Self {
-            org: org.to_owned(),
-            kind: CallerKind::Agent,
-            id: format!("trigger:{process}/{name}"),
-            person: None,
-            groups: BTreeSet::from([Grant::Trigger.encode()]),
-            operator: false,
-            processes: Some(BTreeSet::from([process.to_owned()])),
-            client: ClientInfo::default(),
-        }
+        let mut caller = Self::new(org, CallerKind::Agent, format!("trigger:{process}/{name}"));
+        caller.processes = Some(BTreeSet::from([process.to_owned()]));
+        caller.grant(Grant::Trigger);
+        caller
     }
 
     pub fn grant(&mut self, grant: Grant<'_>) {
-        self.groups.insert(grant.encode());
+        self.grants.insert(grant);
     }
 
     /// The same caller at a page or a command.
@@ -137,14 +77,7 @@ impl Caller {
     }
 
     pub fn grants(&self) -> impl Iterator<Item = Grant<'_>> {
-        // They sort before all groups.
-        let first = self.groups.iter().take_while(|name| name.chars().next() <= Some(PREFIX));
-        first.filter_map(|name| Grant::decode(name))
-    }
-
-    /// The groups without the grants. Use it to show or to remember groups.
-    pub fn user_groups(&self) -> impl Iterator<Item = &String> {
-        self.groups.iter().filter(|name| !Grant::is_reserved(name))
+        self.grants.iter()
     }
 
     /// Whether the caller is a program that administers, such as a CI job. It calls no tool and reads no run.

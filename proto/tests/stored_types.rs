@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use quorate_proto::bindings::{InboundAction, InboundWebhook, RunRules, Signature};
-use quorate_proto::codec;
 use quorate_proto::inbound::{InboundModes, InboundOptions};
 use quorate_proto::tools::ToolRule;
+use quorate_proto::{Caller, CallerKind, ClientInfo, Grant, codec};
 use quote::ToTokens;
 use syn::{Attribute, Fields, Item};
 
@@ -250,6 +250,40 @@ fn neutral_attributes_change_no_bytes() {
         assert_eq!(codec::encode(&fields), plain);
         assert_eq!(codec::decode(&plain), Ok(fields));
     }
+}
+
+#[test]
+fn the_grants_of_a_caller_are_stored_among_its_groups() {
+    let released = |groups: &[&str]| {
+        codec::encode(&(
+            "demo",
+            CallerKind::Human,
+            "u1",
+            Some("a@b.c"),
+            groups,
+            true,
+            Some(vec!["p"]),
+            (Some("::1"), Some("cli")),
+        ))
+    };
+    let mut caller = Caller {
+        person: Some("a@b.c".to_owned()),
+        groups: ["", "finance"].map(str::to_owned).into(),
+        operator: true,
+        processes: Some(["p".to_owned()].into()),
+        client: ClientInfo { address: Some("::1".to_owned()), id: Some("cli".to_owned()) },
+        ..Caller::new("demo", CallerKind::Human, "u1")
+    };
+    caller.grant(Grant::Auditor);
+    caller.grant(Grant::Actions);
+    let bytes = released(&["", "\u{1}actions:", "\u{1}auditor:", "finance"]);
+    assert_eq!(codec::encode(&caller), bytes);
+    assert_eq!(codec::decode(&bytes), Ok(caller));
+
+    let bytes = released(&["\u{1}of a newer release:"]);
+    let caller: Caller = codec::decode(&bytes).unwrap();
+    assert!(caller.groups.is_empty() && caller.grants().next().is_none());
+    assert_eq!(codec::encode(&caller), bytes);
 }
 
 #[test]

@@ -8,9 +8,7 @@ use quorate_proto::condition::{Comparison, Condition};
 use quorate_proto::figures::{Days, bucket, bucket_ms};
 use quorate_proto::money::AmountRule;
 use quorate_proto::spelling::{grouped, joined};
-use quorate_proto::{
-    Caller, CallerKind, ClientInfo, Entry, FeatureLevels, Grant, InvalidId, RunId, ShardedId, WorkItemId, codec,
-};
+use quorate_proto::{Caller, CallerKind, Entry, FeatureLevels, Grant, InvalidId, RunId, ShardedId, WorkItemId, codec};
 
 fn json(text: &str) -> Value {
     agentprocess::json::parse(text.as_bytes(), 9).unwrap()
@@ -76,19 +74,12 @@ fn grants_and_groups_stay_apart() {
         Grant::Held,
         Grant::Blind,
     ] {
-        let mut caller = Caller {
-            org: "demo".to_owned(),
-            kind: CallerKind::Agent,
-            id: "a".to_owned(),
-            person: None,
-            groups: groups.map(str::to_owned).into(),
-            operator: false,
-            processes: None,
-            client: ClientInfo::default(),
-        };
+        let mut caller =
+            Caller { groups: groups.map(str::to_owned).into(), ..Caller::new("demo", CallerKind::Agent, "a") };
         caller.grant(grant);
         assert_eq!(caller.grants().collect::<Vec<_>>(), [grant]);
-        assert!(caller.user_groups().eq(groups));
+        assert!(caller.groups.iter().eq(groups));
+        assert_eq!(codec::decode(&codec::encode(&caller)), Ok(caller));
     }
 }
 

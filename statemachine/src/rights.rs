@@ -74,7 +74,7 @@ pub fn principals(caller: &Caller) -> impl Iterator<Item = Principal> {
     let id = caller.id.clone();
     let own = if is_human(caller) { Principal::Identity(id) } else { Principal::Agent(id) };
     let address = caller.person.iter().map(|address| Principal::Person(address.to_ascii_lowercase()));
-    let groups = caller.user_groups().cloned().map(Principal::Group);
+    let groups = caller.groups.iter().cloned().map(Principal::Group);
     address.chain(groups).filter(move |_| is_human(caller)).chain([own])
 }
 

@@ -1,6 +1,6 @@
 //! Runs move when their time comes: by the leader's own tasks, and by settling a test's clock.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,9 +14,7 @@ use quorate::memory::MemoryGroups;
 use quorate::raft::{Options, RaftGroups};
 use quorate::timers::{self, fire_due_timers};
 use quorate_proto::shard::{Action, InstallVersion, ShardCommand, Write, WriteContext};
-use quorate_proto::{
-    Attempt, Caller, CallerKind, Capacity, ClientInfo, Command, GroupId, RequestIdStatus, RunId, ShardedId,
-};
+use quorate_proto::{Attempt, Caller, CallerKind, Capacity, Command, GroupId, RequestIdStatus, RunId, ShardedId};
 use quorate_statemachine::shard::read::run_summary;
 
 const SHARD: GroupId = GroupId::Shard(0);
@@ -57,16 +55,7 @@ async fn begin(groups: &dyn Groups, first: Span) -> RunId {
     let run = RunId(ShardedId { shard: 0, random: [3; 10] });
     let (process, inputs) = ("rest".to_owned(), Object::new());
     let write = Write {
-        caller: Caller {
-            org: "o".to_owned(),
-            kind: CallerKind::Agent,
-            id: "agent".to_owned(),
-            person: None,
-            groups: BTreeSet::new(),
-            operator: false,
-            processes: None,
-            client: ClientInfo::default(),
-        },
+        caller: Caller::new("o", CallerKind::Agent, "agent"),
         request: "1".to_owned(),
         fingerprint: [1; 32],
         context: WriteContext {

@@ -16,7 +16,7 @@ use quorate::groups::Groups;
 use quorate::memory::MemoryGroups;
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ImportDraft};
 use quorate_proto::shard::{Notification, ShardCommand};
-use quorate_proto::{Caller, CallerKind, ClientInfo, Command, GroupId, Outcome, Reply};
+use quorate_proto::{Caller, CallerKind, Command, GroupId, Outcome, Reply};
 use quorate_statemachine::shard::read;
 use tokio::runtime::Runtime;
 
@@ -76,14 +76,10 @@ impl MemoryServer {
         let (name, org, human, groups) = found.ok_or_else(|| format!("there is no actor {actor}"))?;
         let groups: BTreeSet<_> = groups.iter().map(|g| (*g).to_owned()).collect();
         Ok(Caller {
-            org: (*org).to_owned(),
-            kind: if *human { CallerKind::Human } else { CallerKind::Agent },
-            id: self.identity(name),
             person: human.then(|| format!("{name}@example.com")),
             operator: groups.contains("g_ops"),
             groups,
-            processes: None,
-            client: ClientInfo::default(),
+            ..Caller::new(org, if *human { CallerKind::Human } else { CallerKind::Agent }, self.identity(name))
         })
     }
 }

@@ -63,7 +63,7 @@ async fn show(
         frame: visitor.frame("You", Section::None),
         name: web.names(&caller.org).await.of(&caller.id),
         address: caller.person.clone(),
-        groups: caller.user_groups().cloned().collect(),
+        groups: caller.groups.iter().cloned().collect(),
         mail: match choices.mail {
             MailChoice::All => Mail::All,
             MailChoice::RemindersOnly => Mail::Late,

@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use agentprocess::Document;
 use quorate_env::task::AbortOnDropHandle;
-use quorate_proto::{Caller, CallerKind, ClientInfo, RunId};
+use quorate_proto::{Caller, CallerKind, RunId};
 use serde_json::{Value, json};
 use tokio::task::spawn_local;
 
@@ -67,14 +67,10 @@ pub fn caller(name: &str) -> Caller {
         _ => id.starts_with("person").then_some(DECIDERS),
     };
     let mut caller = Caller {
-        org: ORG.to_owned(),
-        kind: if is_agent { CallerKind::Agent } else { CallerKind::Human },
-        id: id.to_owned(),
         person: (!is_agent).then(|| format!("{id}@example.com")),
         groups: group.iter().chain(people::groups(id)).map(|group| (*group).to_owned()).collect(),
         operator: id == OPERATOR,
-        processes: None,
-        client: ClientInfo::default(),
+        ..Caller::new(ORG, if is_agent { CallerKind::Agent } else { CallerKind::Human }, id)
     };
     if group == Some(payments::PAYERS) {
         caller.grant(quorate_proto::Grant::Journal);

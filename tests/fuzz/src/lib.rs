@@ -12,7 +12,7 @@ use quorate::clock::Clock;
 use quorate::groups::Groups;
 use quorate::memory::MemoryGroups;
 use quorate_proto::catalog::{CatalogCommand, ImportDraft};
-use quorate_proto::{Caller, CallerKind, ClientInfo, Command, GroupId};
+use quorate_proto::{Caller, CallerKind, Command, GroupId};
 
 const PROCESS: &str = "---
 name: p
@@ -61,14 +61,10 @@ fn caller(kind: CallerKind, id: &str) -> Caller {
     let groups: BTreeSet<_> = ["g".to_owned(), "operators".to_owned()].into();
     let human = kind == CallerKind::Human;
     Caller {
-        org: "demo".to_owned(),
-        kind,
-        id: id.to_owned(),
         person: human.then(|| id.to_owned()),
         groups: if human { groups } else { BTreeSet::new() },
         operator: human,
-        processes: None,
-        client: ClientInfo::default(),
+        ..Caller::new("demo", kind, id)
     }
 }
 

@@ -69,9 +69,8 @@ impl From<Caller> for Identity {
             CallerKind::Human => "human",
             CallerKind::Agent => "agent",
         };
-        let groups = caller.user_groups().cloned().collect();
         let grants = caller.grants().map(describe).collect();
-        let Caller { org, id, person, operator, processes, .. } = caller;
+        let Caller { org, id, person, groups, operator, processes, .. } = caller;
         Self { kind, organization: org, id, email: person, groups, operator, processes, grants }
     }
 }

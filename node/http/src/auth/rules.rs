@@ -98,15 +98,15 @@ fn apply(issuer: &IssuerConfig, rule: &RuleConfig, claims: &Value) -> Result<Cal
     if id == "server" {
         return Err("id: \"server\" is reserved".to_owned());
     }
+    let org = required(&rule.organization, claims, "organization")?;
+    let kind = if human { CallerKind::Human } else { CallerKind::Agent };
     let mut caller = Caller {
-        org: required(&rule.organization, claims, "organization")?,
-        kind: if human { CallerKind::Human } else { CallerKind::Agent },
-        id,
         person: if human { person(issuer, rule, claims)? } else { None },
         groups,
         operator,
         processes,
         client: ClientInfo { address: None, id: client_id(rule, claims) },
+        ..Caller::new(&org, kind, id)
     };
     add_grants(&mut caller, rule, claims)?;
     Ok(caller)

@@ -14,7 +14,7 @@ pub(super) struct SeenGroups(Mutex<BTreeSet<(String, String)>>);
 
 impl SeenGroups {
     pub(super) fn record(&self, caller: &Caller) {
-        for group in caller.user_groups() {
+        for group in &caller.groups {
             self.insert(&caller.org, group);
         }
     }

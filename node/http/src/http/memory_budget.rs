@@ -97,15 +97,13 @@ fn permits(bytes: usize) -> u32 {
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use futures_util::FutureExt as _;
-    use quorate_proto::{CallerKind, ClientInfo};
+    use quorate_proto::CallerKind;
     use tokio::task::unconstrained;
 
     use super::*;
 
     fn caller(org: &str, id: &str) -> Caller {
-        let (org, id) = (org.to_owned(), id.to_owned());
-        let (groups, kind) = (std::collections::BTreeSet::new(), CallerKind::Agent);
-        Caller { org, kind, id, person: None, operator: false, groups, processes: None, client: ClientInfo::default() }
+        Caller::new(org, CallerKind::Agent, id)
     }
 
     #[tokio::test]

@@ -7,7 +7,7 @@ use agentprocess::time::{Span, Timestamp};
 use quorate_proto::catalog::{CatalogCommand, ImportDraft, Node, NodeCommand};
 use quorate_proto::shard::{Action, InstallVersion, ShardCommand, Write, WriteContext};
 use quorate_proto::{
-    Caller, CallerKind, Capacity, ClientInfo, Command, Entry, FileId, RequestCommand, RequestIdStatus, RunId, codec,
+    Caller, CallerKind, Capacity, Command, Entry, FileId, RequestCommand, RequestIdStatus, RunId, codec,
 };
 use quorate_statemachine::Machine;
 use quorate_statemachine::shard::keys::Key;
@@ -159,7 +159,7 @@ impl From<OldWrite> for Write {
         // agents send events to runs of any process.
         let person = person.or_else(|| is_valid_person(&id).then(|| id.clone()));
         let processes = processes.filter(|_| !matches!(action, Action::SendEvent { .. }));
-        let caller = Caller { org, kind, id, person, groups, operator, processes, client: ClientInfo::default() };
+        let caller = Caller { person, groups, operator, processes, ..Caller::new(&org, kind, id) };
         let context = WriteContext { lease, run_data_bytes_max, check_time: Span(0), capacity: Capacity::Free };
         Self { caller, request, fingerprint, context, evaluation: None, action }
     }

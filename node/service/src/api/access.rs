@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_proto::{
-    Caller, CallerKind, ClientInfo, Code, FeatureLevels, FileId, Grant, GroupId, Query, QueryAnswer, Refusal, RunId,
+    Caller, CallerKind, Code, FeatureLevels, FileId, Grant, GroupId, Query, QueryAnswer, Refusal, RunId,
 };
 use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::rights::{Allowed, Right, read_all, read_run};
@@ -20,16 +20,7 @@ pub(crate) const ACCESS_PROFILE: &str = "quorate-access-1";
 
 /// Reads all runs and all ready steps: for the server's own work, and for operations of operators and auditors.
 pub(crate) fn server_reader(org: &str) -> Caller {
-    let mut reader = Caller {
-        org: org.to_owned(),
-        kind: CallerKind::Agent,
-        id: SERVER.to_owned(),
-        person: None,
-        groups: BTreeSet::new(),
-        operator: false,
-        processes: None,
-        client: ClientInfo::default(),
-    };
+    let mut reader = Caller::new(org, CallerKind::Agent, SERVER);
     reader.grant(Grant::Auditor);
     reader
 }

@@ -18,7 +18,7 @@ use quorate_adapters::evaluator::http::Http;
 use quorate_adapters::evaluator::openai::OpenAi;
 use quorate_adapters::http_client::client;
 use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
-use quorate_proto::{Answer, Caller, CallerKind, ClientInfo};
+use quorate_proto::{Answer, Caller, CallerKind};
 
 use super::{Endpoint, Evaluator, Limits, Scripted};
 use crate::api::Evaluate;
@@ -102,18 +102,7 @@ fn request(summary: &str) -> EvaluatorRequest {
 }
 
 fn caller(org: &str) -> Caller {
-    let (org, id) = (org.to_owned(), "a1".to_owned());
-    let groups = std::collections::BTreeSet::new();
-    Caller {
-        org,
-        kind: CallerKind::Agent,
-        id,
-        person: None,
-        groups,
-        operator: false,
-        processes: None,
-        client: ClientInfo::default(),
-    }
+    Caller::new(org, CallerKind::Agent, "a1")
 }
 
 fn evaluator(endpoint: impl Endpoint + 'static, timeout_ms: u64) -> Evaluator {

@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use quorate_proto::{Caller, CallerKind, ClientInfo, Code, Grant, Refusal};
+use quorate_proto::{Caller, CallerKind, Code, Grant, Refusal};
 use quorate_statemachine::catalog::read;
 use quorate_statemachine::rights;
 use quorate_statemachine::shard::change::SERVER;
@@ -137,16 +137,7 @@ impl Auditor {
 impl Inspector {
     /// The server itself, to find out whether work waits in an organization. Show nobody the runs that it reads.
     pub(super) fn server(org: &str) -> Self {
-        let caller = Caller {
-            org: org.to_owned(),
-            kind: CallerKind::Human,
-            id: SERVER.to_owned(),
-            person: None,
-            groups: BTreeSet::new(),
-            operator: true,
-            processes: None,
-            client: ClientInfo::default(),
-        };
+        let caller = Caller { operator: true, ..Caller::new(org, CallerKind::Human, SERVER) };
         Self(Viewer { caller: Arc::new(caller), processes: None })
     }
 }

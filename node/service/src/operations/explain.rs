@@ -1,11 +1,9 @@
 //! Explains the rights of the caller, or of somebody else. The functions that enforce them give the answers.
 
-use std::collections::BTreeSet;
-
 use agentprocess::json::Object;
 use agentprocess::{StepKind, is_valid_person};
 use quorate_model::admin::{ExplainedRight, FoundRun, OpenStep, Rights, RightsQuery};
-use quorate_proto::{Caller, CallerKind, ClientInfo, Code, Grant, RunId};
+use quorate_proto::{Caller, CallerKind, Code, Grant, RunId};
 use quorate_statemachine::catalog::{auditors, names, read};
 use quorate_statemachine::rights::{self, Right};
 use quorate_statemachine::shard::read::is_assigned;
@@ -37,7 +35,7 @@ impl Operations {
             }
             (Some(_), Some(_)) | (None, None) => return Err(invalid("process, run: give one of the two".to_owned())),
         };
-        Ok(Rights { groups: who.user_groups().cloned().collect(), who: who.id, process, rights, notes })
+        Ok(Rights { groups: who.groups.iter().cloned().collect(), who: who.id, process, rights, notes })
     }
 
     /// Also returns what it has assumed.
@@ -53,16 +51,7 @@ impl Operations {
             _ => return Err(invalid("person, agent: give one of the two".to_owned())),
         };
         let (mut notes, mut is_auditor) = (vec![ASSUMED.to_owned()], false);
-        let mut who = Caller {
-            org: caller.org.clone(),
-            kind,
-            id: name.to_owned(),
-            person: None,
-            groups: BTreeSet::new(),
-            operator: false,
-            processes: None,
-            client: ClientInfo::default(),
-        };
+        let mut who = Caller::new(&caller.org, kind, name);
         if kind == CallerKind::Human {
             let catalog = self.catalog().await?;
             let note = if let Some((id, row)) =

@@ -1,7 +1,5 @@
 //! The groups that roles can be bound to.
 
-use std::collections::BTreeSet;
-
 use quorate_model::admin::{Group, GroupList};
 use quorate_proto::Caller;
 use quorate_statemachine::catalog::read;
@@ -31,7 +29,7 @@ impl Operations {
         let names = if let Some(names) = declared {
             names
         } else {
-            let mut names: BTreeSet<String> = caller.user_groups().cloned().collect();
+            let mut names = caller.groups.clone();
             let catalog = self.catalog().await?;
             for version in read::list(&catalog, org, None, PROCESSES_MAX)? {
                 names.extend(version.roles.into_values().chain(version.escalations));

@@ -1,6 +1,6 @@
 //! A shard in memory with one test run. It has no log and no background work, so its rows reach nobody.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use agentprocess::Document;
 use agentprocess::time::Timestamp;
@@ -10,8 +10,8 @@ use quorate_proto::bindings::{InstallRules, RunRules};
 use quorate_proto::controls::Controls;
 use quorate_proto::shard::{Action, InstallVersion, ShardCommand, Write};
 use quorate_proto::{
-    Attempt, Caller, CallerKind, ClientInfo, Command, Entry, FeatureLevels, Grant, Reply, RequestIdStatus, RunId,
-    ShardedId, WorkItemId, codec,
+    Attempt, Caller, CallerKind, Command, Entry, FeatureLevels, Grant, Reply, RequestIdStatus, RunId, ShardedId,
+    WorkItemId, codec,
 };
 use quorate_statemachine::Machine;
 use quorate_statemachine::shard::head::Head;
@@ -143,16 +143,7 @@ fn no_run() -> Fatal {
 }
 
 pub(super) fn agent() -> Caller {
-    let mut agent = Caller {
-        org: ORG.to_owned(),
-        kind: CallerKind::Agent,
-        id: "agent".to_owned(),
-        person: None,
-        groups: BTreeSet::new(),
-        operator: false,
-        processes: None,
-        client: ClientInfo::default(),
-    };
+    let mut agent = Caller::new(ORG, CallerKind::Agent, "agent");
     agent.grant(Grant::Journal);
     agent.grant(Grant::Actions);
     agent
@@ -160,9 +151,11 @@ pub(super) fn agent() -> Caller {
 
 /// The person with this address, who is also a member of the group with this name.
 pub(super) fn person(name: &str) -> Caller {
-    let name = name.to_owned();
-    let groups = [name.clone()].into();
-    let mut person = Caller { kind: CallerKind::Human, person: Some(name.clone()), groups, id: name, ..agent() };
+    let mut person = Caller {
+        person: Some(name.to_owned()),
+        groups: [name.to_owned()].into(),
+        ..Caller::new(ORG, CallerKind::Human, name)
+    };
     // Each turn shows all actions.
     person.grant(Grant::Actions);
     person

@@ -21,7 +21,7 @@ use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
 use quorate_http::auth::dev::OPERATOR_GROUP;
 use quorate_model::admin::{CallAnswer, SettleCallRequest};
 use quorate_proto::catalog::{ChangeId, SetBindings};
-use quorate_proto::{Answer, Caller, CallerKind, ClientInfo, Code, Grant};
+use quorate_proto::{Answer, Caller, CallerKind, Code, Grant};
 use quorate_raft::groups::{Groups as _, Unavailable};
 use quorate_service::api::counting;
 use quorate_service::evaluator::{Endpoint, Evaluator, EvaluatorError, Limits};
@@ -126,15 +126,12 @@ async fn count_runs(server: &Server) -> anyhow::Result<()> {
 /// One of [`PEOPLE`], or else an agent.
 fn caller(id: &str) -> Caller {
     let group = PEOPLE.iter().find(|(address, ..)| *address == id).map(|(.., group)| *group);
+    let kind = if group.is_some() { CallerKind::Human } else { CallerKind::Agent };
     let mut caller = Caller {
-        org: ORGANIZATION.to_owned(),
-        kind: if group.is_some() { CallerKind::Human } else { CallerKind::Agent },
-        id: id.to_owned(),
         person: group.map(|_| id.to_owned()),
         groups: group.into_iter().map(str::to_owned).collect(),
         operator: group == Some(OPERATOR_GROUP),
-        processes: None,
-        client: ClientInfo::default(),
+        ..Caller::new(ORGANIZATION, kind, id)
     };
     if group.is_none() {
         caller.grant(Grant::Journal);

@@ -9,7 +9,7 @@ pub mod ops;
 pub mod process;
 pub mod progress;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use agentprocess::Process;
 use agentprocess::json::{Object, Value};
@@ -18,8 +18,8 @@ use quorate_proto::shard::{
     Action, Decide, Decision, InstallVersion, ShardCommand, Submission, Token, Write, WriteContext,
 };
 use quorate_proto::{
-    Answer, Attempt, Caller, CallerKind, Capacity, Claim, ClientInfo, Code, Command, Entry, Evaluation, Outcome,
-    Refusal, Reply, RequestIdStatus, RunId, RunRevision, ShardedId, Thresholds,
+    Answer, Attempt, Caller, CallerKind, Capacity, Claim, Code, Command, Entry, Evaluation, Outcome, Refusal, Reply,
+    RequestIdStatus, RunId, RunRevision, ShardedId, Thresholds,
 };
 use quorate_statemachine::Machine;
 use quorate_statemachine::shard::read;
@@ -204,16 +204,7 @@ impl World {
 }
 
 pub fn agent(id: &str) -> Caller {
-    Caller {
-        org: "o".to_owned(),
-        kind: CallerKind::Agent,
-        id: id.to_owned(),
-        person: None,
-        groups: BTreeSet::new(),
-        operator: false,
-        processes: None,
-        client: ClientInfo::default(),
-    }
+    Caller::new("o", CallerKind::Agent, id)
 }
 
 pub fn person(id: &str, groups: &[&str]) -> Caller {

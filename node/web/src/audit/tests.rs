@@ -42,14 +42,8 @@ impl Browser {
 
     async fn start_run(&self, id: &str, request: &str) -> String {
         let caller = Caller {
-            org: "demo".to_owned(),
-            kind: CallerKind::Human,
-            id: id.to_owned(),
-            person: None,
-            groups: [].into(),
-            operator: false,
-            processes: None,
             client: ClientInfo { address: Some("192.0.2.7".to_owned()), id: Some(SCRIPT.to_owned()) },
+            ..Caller::new("demo", CallerKind::Human, id)
         };
         let start = json!({ "process": "p", "inputs": {}, "requestId": request });
         let answer = self.server.api.call(&caller, "start_run", start.to_string()).await.unwrap();

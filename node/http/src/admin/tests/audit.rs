@@ -10,14 +10,9 @@ use super::*;
 /// Calls a tool as an operator with a known client.
 async fn call(server: &TestServer, tool: &str, arguments: Value) -> Value {
     let caller = Caller {
-        org: "demo".to_owned(),
-        kind: CallerKind::Human,
-        id: "olga".to_owned(),
-        person: None,
-        groups: [].into(),
         operator: true,
-        processes: None,
         client: ClientInfo { address: Some("192.0.2.7".to_owned()), id: Some("portal".to_owned()) },
+        ..Caller::new("demo", CallerKind::Human, "olga")
     };
     let answer = server.api.call(&caller, tool, arguments.to_string()).await.unwrap();
     serde_json::from_str(&answer.text).unwrap()

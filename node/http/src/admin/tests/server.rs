@@ -19,7 +19,7 @@ use quorate_http::diagnostics::Diagnostics;
 use quorate_http::http::guard::Guard;
 use quorate_http::http::observe::Metrics;
 use quorate_model::admin::ClusterStatus;
-use quorate_proto::{Caller, CallerKind, ClientInfo, Command, GroupId, Outcome};
+use quorate_proto::{Caller, CallerKind, Command, GroupId, Outcome};
 use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable, async_trait};
 use quorate_raft::memory::MemoryGroups;
 use quorate_service::api::{Api, Settings, tools};
@@ -232,16 +232,7 @@ impl<G: Groups> TestServer<G> {
 
     /// Calls an MCP tool as an agent of `org`. Returns the envelope.
     pub(crate) async fn call_tool(&self, org: &str, tool: &str, arguments: Value) -> Value {
-        let caller = Caller {
-            org: org.to_owned(),
-            kind: CallerKind::Agent,
-            id: "agent-1".to_owned(),
-            person: None,
-            groups: [].into(),
-            operator: false,
-            processes: None,
-            client: ClientInfo::default(),
-        };
+        let caller = Caller::new(org, CallerKind::Agent, "agent-1");
         let answer = self.api.call(&caller, tool, arguments.to_string()).await.unwrap();
         serde_json::from_str(&answer.text).unwrap()
     }

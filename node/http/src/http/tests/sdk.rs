@@ -52,16 +52,7 @@ struct Comparison {
 
 impl Comparison {
     fn new() -> Self {
-        let caller = Caller {
-            org: "demo".to_owned(),
-            kind: CallerKind::Agent,
-            id: "a1".to_owned(),
-            person: None,
-            groups: [].into(),
-            operator: false,
-            processes: None,
-            client: quorate_proto::ClientInfo::default(),
-        };
+        let caller = Caller::new("demo", CallerKind::Agent, "a1");
         let bodies = BodyReader::new(BODY_BYTES_MAX, Duration::from_secs(20));
         let ours = Mcp::new(
             Arc::new(FakeTools::default()),

@@ -14,8 +14,8 @@ use quorate_proto::shard::{
 use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, Try};
 use quorate_proto::usage::Capacity;
 use quorate_proto::{
-    Assigned, Attempt, Caller, CallerKind, ClientInfo, Command, Entry, FeatureLevels, Grant, Reply, RequestIdStatus,
-    RunId, ShardedId,
+    Assigned, Attempt, Caller, CallerKind, Command, Entry, FeatureLevels, Grant, Reply, RequestIdStatus, RunId,
+    ShardedId,
 };
 use quorate_statemachine::Machine;
 use quorate_statemachine::shard::read;
@@ -226,14 +226,10 @@ fn caller(name: &str) -> Caller {
     let is_agent = name.starts_with("bot");
     let groups = [(!is_agent).then_some("g_lead"), ["kim", "bot2"].contains(&name).then_some("g_mixed")];
     let mut caller = Caller {
-        org: ORG.to_owned(),
-        kind: if is_agent { CallerKind::Agent } else { CallerKind::Human },
-        id: name.to_owned(),
         person: (!is_agent).then(|| format!("{name}@example.com")),
         groups: groups.into_iter().flatten().map(str::to_owned).collect(),
         operator: name == "ops",
-        processes: None,
-        client: ClientInfo::default(),
+        ..Caller::new(ORG, if is_agent { CallerKind::Agent } else { CallerKind::Human }, name)
     };
     if is_agent {
         caller.grant(Grant::Journal);

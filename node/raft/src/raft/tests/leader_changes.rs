@@ -8,7 +8,7 @@ use agentprocess::json::Object;
 use agentprocess::time::Span;
 use futures_util::future::BoxFuture;
 use quorate_proto::shard::{Action, InstallVersion, Write, WriteContext};
-use quorate_proto::{Attempt, Caller, CallerKind, Capacity, ClientInfo, RequestIdStatus, RunId, codec};
+use quorate_proto::{Attempt, Caller, CallerKind, Capacity, RequestIdStatus, RunId, codec};
 
 use super::super::PeerCallError;
 use super::super::message::{LeaderRequest, Request};
@@ -176,16 +176,7 @@ fn start_run() -> Command {
 }
 
 pub(super) fn start_run_with(fingerprint: [u8; 32], request: &str) -> Command {
-    let caller = Caller {
-        org: "o".to_owned(),
-        kind: CallerKind::Agent,
-        id: "a1".to_owned(),
-        person: None,
-        groups: BTreeSet::new(),
-        operator: false,
-        processes: None,
-        client: ClientInfo::default(),
-    };
+    let caller = Caller::new("o", CallerKind::Agent, "a1");
     let (run, inputs) = (RunId(ShardedId { shard: 0, random: [3; 10] }), Object::new());
     let write = Write {
         caller,

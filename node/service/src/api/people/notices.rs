@@ -33,15 +33,14 @@ impl Api {
             let known = person(catalog, &caller.org, &caller.id)?;
             Ok(known.is_some_and(|known| {
                 known.address == caller.person
-                    && known.groups.iter().eq(caller.user_groups())
+                    && known.groups == caller.groups
                     && catalog.at < known.seen_at.plus(SEEN_PRECISION)
             }))
         });
         if choices.is_none() && is_known.await? {
             return Ok(());
         }
-        let Caller { org, id, person: address, .. } = caller.clone();
-        let groups = caller.user_groups().cloned().collect();
+        let Caller { org, id, person: address, groups, .. } = caller.clone();
         let command = CatalogCommand::RememberPerson { org, id, address, groups, choices };
         self.groups.propose(GroupId::Catalog, Command::Catalog(command)).await?.map(|_| ())
     }

@@ -39,8 +39,7 @@ impl Api {
             match self.remember_person(&session.caller, None).await {
                 Ok(()) => {
                     let mut short = session.clone();
-                    let groups = session.caller.user_groups().cloned().collect();
-                    short.caller.groups.retain(|name| Grant::is_reserved(name));
+                    let groups = std::mem::take(&mut short.caller.groups);
                     bytes = compress(&codec::encode(&(short, digest(&groups))))?;
                 }
                 // The catalog has no room for more people.

@@ -1,8 +1,6 @@
 //! Parsing and validation of arguments.
 
-use std::collections::BTreeSet;
-
-use quorate_proto::{Caller, CallerKind, ClientInfo, Code};
+use quorate_proto::{Caller, CallerKind, Code};
 
 use crate::api::calls::arguments::Arguments;
 use crate::api::calls::call::Call;
@@ -21,16 +19,7 @@ fn arguments(tool: &str, text: &str) -> Result<Arguments, Vec<String>> {
 }
 
 fn caller(kind: CallerKind, id: &str) -> Caller {
-    Caller {
-        org: "demo".to_owned(),
-        kind,
-        id: id.to_owned(),
-        person: None,
-        groups: BTreeSet::new(),
-        operator: false,
-        processes: None,
-        client: ClientInfo::default(),
-    }
+    Caller::new("demo", kind, id)
 }
 
 /// R/C-05 R/S-15 R/W-03 R/S-12

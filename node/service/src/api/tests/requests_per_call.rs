@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use quorate_env::clock::Clock;
 use quorate_env::engine::memory::Memory;
 use quorate_proto::catalog::CatalogCommand;
-use quorate_proto::{Caller, CallerKind, ClientInfo, Command, GroupId, RunId};
+use quorate_proto::{Caller, CallerKind, Command, GroupId, RunId};
 use quorate_raft::direct_calls::TestNetwork;
 use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::{Options, PeerCallError, RaftGroups, Transport, request_kind};
@@ -45,16 +45,7 @@ struct Cluster {
 }
 
 fn caller() -> Caller {
-    Caller {
-        org: "o".to_owned(),
-        kind: CallerKind::Agent,
-        id: "a1".to_owned(),
-        person: None,
-        groups: BTreeSet::new(),
-        operator: false,
-        processes: None,
-        client: ClientInfo::default(),
-    }
+    Caller::new("o", CallerKind::Agent, "a1")
 }
 
 impl Cluster {

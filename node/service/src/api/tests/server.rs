@@ -9,7 +9,7 @@ use agentprocess::time::{Span, Timestamp};
 use quorate_env::clock::Clock;
 use quorate_env::object_storage::UploadStore;
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ImportDraft};
-use quorate_proto::{Caller, CallerKind, ClientInfo, Command, GroupId, Reply};
+use quorate_proto::{Caller, CallerKind, Command, GroupId, Reply};
 use quorate_raft::groups::Groups;
 use quorate_raft::memory::MemoryGroups;
 use quorate_raft::raft::RaftGroups;
@@ -139,14 +139,14 @@ pub fn caller(who: &str) -> Caller {
         _ => &[],
     };
     Caller {
-        org: if who.starts_with('b') { "other" } else { "demo" }.to_owned(),
-        kind: if agent { CallerKind::Agent } else { CallerKind::Human },
-        id: who.to_owned(),
         person: (!agent).then(|| format!("{who}@example.com")),
         groups: groups.iter().map(|g| (*g).to_owned()).collect::<BTreeSet<_>>(),
         operator: who == "olga",
-        processes: None,
-        client: ClientInfo::default(),
+        ..Caller::new(
+            if who.starts_with('b') { "other" } else { "demo" },
+            if agent { CallerKind::Agent } else { CallerKind::Human },
+            who,
+        )
     }
 }
 

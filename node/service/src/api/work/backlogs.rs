@@ -2,12 +2,12 @@
 //!
 //! All of this is a hint. An outdated one costs a log entry, or lets a step wait a moment longer.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_proto::take::{OldestStep, StepFilter};
-use quorate_proto::{Caller, CallerKind, ClientInfo, Grant, Query, QueryAnswer, WorkKey, codec};
+use quorate_proto::{Caller, CallerKind, Grant, Query, QueryAnswer, WorkKey, codec};
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
@@ -60,7 +60,7 @@ pub(crate) fn is_first_look(query: &Query) -> bool {
 impl Api {
     pub(crate) fn backlog<'a>(&'a self, caller: &'a Caller, filter: &'a StepFilter) -> Backlog<'a> {
         // Replicas of an agent have the same steps, whatever their address.
-        let identity = (&caller.org, &caller.id, &caller.groups, &caller.processes);
+        let identity = (&caller.org, &caller.id, &caller.groups, &caller.grants, &caller.processes);
         let hash = Sha256::digest(codec::encode(&(identity, filter))).into();
         Backlog { api: self, caller, filter, shared: Arc::clone(lock(&self.backlogs.0).insert(hash)) }
     }
@@ -121,16 +121,7 @@ impl Backlog<'_> {
     /// For a call that expects a step in `own`: another shard, if its steps have waited much longer.
     pub(crate) async fn starving_shard(&self, own: u16) -> Option<u16> {
         // All agents of an organization share this first look, and usually need no second one.
-        let mut anybody = Caller {
-            org: self.caller.org.clone(),
-            kind: CallerKind::Agent,
-            id: String::new(),
-            person: None,
-            groups: BTreeSet::new(),
-            operator: false,
-            processes: None,
-            client: ClientInfo::default(),
-        };
+        let mut anybody = Caller::new(&self.caller.org, CallerKind::Agent, "");
         anybody.grant(Grant::Auditor);
         let filter = StepFilter { processes: self.filter.processes.clone(), ..StepFilter::default() };
         let all = self.api.backlog(&anybody, &filter);

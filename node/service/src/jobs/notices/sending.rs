@@ -8,7 +8,7 @@ use quorate_env::delivery::{DeliveryError, MAIL_CONNECTIONS_MAX, channel_name, i
 use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::GroupId;
 use quorate_proto::shard::{LastMessage, NoticeReceiver};
-use quorate_proto::{Caller, CallerKind, ClientInfo};
+use quorate_proto::{Caller, CallerKind};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::people::four_eyes::Excluded;
@@ -110,14 +110,14 @@ impl Notices<'_> {
         let groups = person.map(|(_, person)| person.groups.clone()).unwrap_or_default();
         // As at her last sign-in.
         let reader = Caller {
-            org: receiver.org.clone(),
-            kind: CallerKind::Human,
-            id: identity.clone().unwrap_or_else(|| receiver.address.clone()),
             person: Some(receiver.address.clone()),
             operator: groups.contains(&self.context.operators),
             groups,
-            processes: None,
-            client: ClientInfo::default(),
+            ..Caller::new(
+                &receiver.org,
+                CallerKind::Human,
+                identity.clone().unwrap_or_else(|| receiver.address.clone()),
+            )
         };
         let known_as = (receiver.address.as_str(), person.map(|(id, _)| id.as_str()));
         let letter = letter_for(known_as, &reader, state, self.definitions, notices, (&public_url, zone, &names));

@@ -24,7 +24,7 @@ use quorate_env::clock::Clock;
 use quorate_env::delivery::Letter;
 use quorate_proto::catalog::{CatalogCommand, MailChoice, NoticeChoices};
 use quorate_proto::shard::{Action, Decide, Decision, InstallVersion, Write, WriteContext};
-use quorate_proto::{Attempt, Caller, CallerKind, Capacity, ClientInfo, Reply, RequestIdStatus, RunId, ShardedId};
+use quorate_proto::{Attempt, Caller, CallerKind, Capacity, Reply, RequestIdStatus, RunId, ShardedId};
 use quorate_raft::memory::MemoryGroups;
 use reqwest::Url;
 
@@ -74,14 +74,9 @@ struct World {
 
 fn fin() -> Caller {
     Caller {
-        org: "demo".to_owned(),
-        kind: CallerKind::Human,
-        id: "u_fin".to_owned(),
         person: Some("Fin@example.com".to_owned()),
         groups: BTreeSet::from(["g_finance".to_owned()]),
-        operator: false,
-        processes: None,
-        client: ClientInfo::default(),
+        ..Caller::new("demo", CallerKind::Human, "u_fin")
     }
 }
 

@@ -1,11 +1,15 @@
 //! The caller of a tool.
 
+mod stored;
+
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+pub use stored::Grants;
+
 /// An authenticated identity in one organization.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caller {
     pub org: String,
     pub kind: CallerKind,
@@ -15,6 +19,7 @@ pub struct Caller {
     pub person: Option<String>,
     /// Group ids. An operator's groups include the organization's operator group (GROUP-LIVE).
     pub groups: BTreeSet<String>,
+    pub grants: Grants,
     /// Whether this is a human operator (OPERATOR).
     pub operator: bool,
     /// Processes that an agent may work on; `None` means all (WORK-MAY).
@@ -24,6 +29,21 @@ pub struct Caller {
 }
 
 impl Caller {
+    /// A caller without groups and grants that may work on all processes.
+    pub fn new(org: &str, kind: CallerKind, id: impl Into<String>) -> Self {
+        Self {
+            org: org.to_owned(),
+            kind,
+            id: id.into(),
+            person: None,
+            groups: BTreeSet::new(),
+            grants: Grants::default(),
+            operator: false,
+            processes: None,
+            client: ClientInfo::default(),
+        }
+    }
+
     /// The identity id, and the address if it is known.
     pub fn own_names(&self) -> impl Iterator<Item = &str> + Clone {
         [self.id.as_str()].into_iter().chain(self.person.as_deref())
