@@ -9,6 +9,9 @@ use crate::similar::most_similar;
 /// Maximum length of a path or message. Both can contain names from the file, which can be very long.
 const TEXT_BYTES_MAX: usize = 1000;
 
+/// The whole message of an issue about a missing key, as the protocol words it.
+pub(crate) const MISSING: &str = "missing";
+
 /// Only this many issues get suggestions, because each takes time.
 const SUGGESTIONS_MAX: usize = 50;
 

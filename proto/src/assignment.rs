@@ -44,11 +44,6 @@ pub struct Reassign {
     pub announced: u32,
 }
 
-/// The reason of the reassignment with which a member takes the work item of a group.
-pub const TAKEN_REASON: &str = "Taken from the group.";
-/// The reason of the reassignment that undoes it.
-pub const RELEASED_REASON: &str = "Released to the group.";
-
 /// Whether two lists of identity ids and addresses may mean the same person (FOUR-EYES). An id that looks like an address counts as
 /// that address. So use it only to refuse something.
 pub fn share_name<'a>(names: &[String], others: impl IntoIterator<Item = &'a str>) -> bool {

@@ -41,6 +41,7 @@ pub mod question;
 pub mod reading;
 pub mod recount;
 pub mod refusal;
+pub mod released_texts;
 pub mod reply;
 pub mod request;
 pub mod retention;

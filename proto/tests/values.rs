@@ -7,6 +7,7 @@ use quorate_proto::calendar::{Calendar, CalendarUnit};
 use quorate_proto::condition::{Comparison, Condition};
 use quorate_proto::figures::{Days, bucket, bucket_ms};
 use quorate_proto::money::AmountRule;
+use quorate_proto::released_texts::{HEADING, QUESTION_HEADING, without_allowed};
 use quorate_proto::spelling::{grouped, joined};
 use quorate_proto::{Caller, CallerKind, Entry, FeatureLevels, Grant, InvalidId, RunId, ShardedId, WorkItemId, codec};
 
@@ -198,4 +199,18 @@ fn periods_of_the_calendar_have_the_local_date() {
         ["2028-12-31", "the week of 2028-12-25", "2028-12", "2028-Q4", "2028"]
     );
     assert_eq!(periods("2028-12-31T15:00:00Z"), ["2029-01-01", "the week of 2029-01-01", "2029-01", "2029-Q1", "2029"]);
+}
+
+#[test]
+fn a_text_loses_only_what_the_server_has_added() {
+    let author = format!("Pay?{HEADING}\n- It pays.");
+    for added in [
+        "\nAction 1: bank/pay {\"to\":\"\\n\\nApproving does this:\"}\npay gets a receipt for {}.",
+        "\nNo action is proposed.\npay may call bank/pay once with {}.",
+        " more than fits here. Decide on the page of this work item.",
+    ] {
+        assert_eq!(without_allowed(&format!("{author}{HEADING}{added}")), author);
+        assert_eq!(without_allowed(&format!("{author}{QUESTION_HEADING}{added}")), author);
+    }
+    assert_eq!(without_allowed(&author), author);
 }

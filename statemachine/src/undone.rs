@@ -4,14 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::time::Timestamp;
+use quorate_proto::released_texts::{self, LOST_KEY};
 use quorate_proto::{RunId, codec};
 use serde::{Deserialize, Serialize};
 
 /// Further items of a kind are only counted.
 pub const ITEMS_MAX: u64 = 5000;
-const KEY: &str = "; key: ";
-/// A released item has no field for this, so these words are part of its stored form.
-pub(crate) const APPLY_AGAIN: &str = ". APPLY THE PROCESS AGAIN";
 
 /// In the order of the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -89,18 +87,17 @@ impl UndoneItem {
     #[must_use]
     pub fn with_key(self, key: Option<&str>) -> Self {
         let Some(key) = key else { return self };
-        Self { text: format!("{}{KEY}{key}", self.text), ..self }
+        Self { text: format!("{}{LOST_KEY}{key}", self.text), ..self }
     }
 
     /// Whether this protection belongs to a lost version of its process.
     pub fn needs_lost_version(&self) -> bool {
-        self.kind == UndoneKind::Protection && self.text.contains(APPLY_AGAIN)
+        self.kind == UndoneKind::Protection && released_texts::needs_lost_version(&self.text)
     }
 
     /// For the audit log, which is never erased.
     pub fn text_without_key(&self) -> &str {
-        let parts = self.text.split_once(KEY).filter(|_| self.kind == UndoneKind::LostRun);
-        parts.map_or(&self.text, |(text, _)| text)
+        if self.kind == UndoneKind::LostRun { released_texts::without_lost_key(&self.text) } else { &self.text }
     }
 }
 

@@ -6,9 +6,6 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The end of a replaced node's problem. Nodes below feature level 6 recognize it, so it never changes.
-pub const REPLACED: &str = "so this cluster takes no writes, and makes no calls, receipts or messages; stop it";
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum BlockReason {

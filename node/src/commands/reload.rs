@@ -10,6 +10,7 @@ use quorate_adapters::outbox::{Destination, Receivers, Webhook};
 use quorate_env::live::Live;
 use quorate_http::http::guard::Guard;
 use quorate_model::settings::ConfigError;
+use quorate_proto::released_texts::CANNOT_RESTART;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -96,9 +97,9 @@ impl Reload {
                 );
             }
             let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
-            let (effect, errors) = (quorate_raft::raft::Problems::CANNOT_RESTART, errors.join("; "));
+            let errors = errors.join("; ");
             vec![format!(
-                "The settings have errors, so the previous ones stay in use, and the node {effect}: {errors}."
+                "The settings have errors, so the previous ones stay in use, and the node {CANNOT_RESTART}: {errors}."
             )]
         });
         self.live.send_modify(|live| *live = Arc::new(LiveSettings { problems, ..LiveSettings::clone(live) }));

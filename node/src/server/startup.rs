@@ -10,6 +10,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use quorate_http::http::serve::close_connection;
+use quorate_proto::released_texts::NOT_READY;
 use quorate_service::node::Readiness;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -52,7 +53,7 @@ impl StartupRouter {
 /// Responds to every request with 503 and what the node is waiting for.
 pub(super) fn unavailable(waiting_for: watch::Receiver<String>) -> Router {
     Router::new().fallback(any(move || {
-        let reason = format!("not ready: {}\n", *waiting_for.borrow());
+        let reason = format!("{NOT_READY}: {}\n", *waiting_for.borrow());
         std::future::ready((StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "1")], reason))
     }))
 }

@@ -17,9 +17,9 @@ use percent_encoding::utf8_percent_encode;
 use quorate_http::admin::json_lines;
 use quorate_model::admin::{Absence, AuditItem, AuditPageQuery, AuditQuery};
 use quorate_model::sentence::subject_name;
+use quorate_proto::released_texts;
 use quorate_proto::{Case, RunId};
 use quorate_service::api::Names;
-use quorate_statemachine::catalog::bindings::Proposal;
 use serde::Deserialize;
 
 use super::Web;
@@ -149,7 +149,7 @@ fn row(item: AuditItem, clock: &Clock, names: &Names, cases: &BTreeMap<RunId, Ca
     let process = titles.process(&process);
     let number = |name: &str, number: Option<u64>| number.map(|number| format!("{name} {number}"));
     let first_change = item.changes.iter().flatten().next();
-    let is_proposal = first_change.is_some_and(|change| change.starts_with(Proposal::IN_AUDIT_LOG));
+    let is_proposal = first_change.is_some_and(|change| released_texts::is_proposal(change));
     let details = [
         subject.as_ref().filter(|(_, text)| *text != process).and((!process.is_empty()).then_some(process)),
         item.step.as_deref().map(|step| titles.step(step)),

@@ -6,8 +6,8 @@ use axum::response::{IntoResponse, Redirect, Response};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::ErrorDetails;
 use quorate_proto::Refusal;
+use quorate_proto::released_texts::ServerRefusal;
 use quorate_service::operations::OperationError;
-use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::store::Fatal;
 
 use super::frame::{Frame, Section, html};
@@ -85,7 +85,7 @@ impl IntoResponse for PageError {
                 return (StatusCode::FORBIDDEN, html(&NotSentPage { frame })).into_response();
             }
             // Its advice is for agents.
-            Self::Refused(details) if details.message == run_not_found().message => {
+            Self::Refused(details) if ServerRefusal::RunNotFound.is_in(&details.message) => {
                 ErrorDetails { message: "No such run exists, or you may not read it.".to_owned(), ..details }
             }
             Self::Refused(details) => details,

@@ -17,6 +17,7 @@ use quorate_model::input::{self, Declared, object};
 use quorate_model::sentence::title;
 use quorate_proto::Caller;
 use quorate_proto::bindings::Access;
+use quorate_proto::released_texts::ArgumentIssue;
 
 use super::time::Clock;
 
@@ -298,18 +299,23 @@ fn issues_of(path: &str, issues: &[String]) -> Vec<String> {
 }
 
 fn explain(message: &str) -> String {
-    match message {
-        "missing" => "an answer is needed".to_owned(),
-        "expected number" => "a number is needed, such as 4250.00".to_owned(),
-        "expected boolean" => "choose yes or no".to_owned(),
-        "expected date" => "a date is needed, such as 2027-03-18".to_owned(),
-        "expected datetime" => "a date and a time are needed".to_owned(),
-        "expected person (email)" => "an e-mail address is needed".to_owned(),
-        "expected object" => "lines such as “town: Leipzig” are needed, each name once".to_owned(),
-        other => other
-            .strip_prefix("expected one of ")
-            .map_or_else(|| other.to_owned(), |all| format!("choose one of {all}")),
-    }
+    let advice = match ArgumentIssue::read(message) {
+        ArgumentIssue::Missing => "an answer is needed",
+        ArgumentIssue::WrongType(FieldType::Number) => "a number is needed, such as 4250.00",
+        ArgumentIssue::WrongType(FieldType::Boolean) => "choose yes or no",
+        ArgumentIssue::WrongType(FieldType::Date) => "a date is needed, such as 2027-03-18",
+        ArgumentIssue::WrongType(FieldType::Datetime) => "a date and a time are needed",
+        ArgumentIssue::WrongType(FieldType::Person) => "an e-mail address is needed",
+        ArgumentIssue::WrongType(FieldType::Object) => "lines such as “town: Leipzig” are needed, each name once",
+        ArgumentIssue::NotOneOf(values) => return format!("choose one of {values}"),
+        ArgumentIssue::WrongType(FieldType::String | FieldType::List)
+        | ArgumentIssue::NotDeclared
+        | ArgumentIssue::TooLong(_)
+        | ArgumentIssue::FileRequired
+        | ArgumentIssue::Required
+        | ArgumentIssue::Other => message,
+    };
+    advice.to_owned()
 }
 
 #[cfg(test)]

@@ -1,12 +1,12 @@
 //! Reads values of an expected type, and reports an issue if a value has another type.
 
 use super::repairs;
-use crate::issues::{Issues, child_path};
+use crate::issues::{Issues, MISSING, child_path};
 use crate::json::{Object, Value};
 
 /// Reports a missing key. Always returns `None`, so that the caller can return the result.
 pub(crate) fn report_missing<T>(path: &str, issues: &mut Issues) -> Option<T> {
-    issues.add(path, "missing");
+    issues.add(path, MISSING);
     None
 }
 

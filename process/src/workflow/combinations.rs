@@ -3,7 +3,7 @@
 use super::kinds::Kind;
 use super::place::Place;
 use super::rule::exactly_one;
-use crate::issues::{Issues, child_path};
+use crate::issues::{Issues, MISSING, child_path};
 
 /// A field, and the field that it needs in each kind that has both.
 const NEEDS: [(&str, &str); 5] = [
@@ -47,7 +47,7 @@ pub(super) fn check(kind: &Kind, step: &Place, issues: &mut Issues) {
         "a2a.delegate" if !has("objective") && !has("command") => {
             issues.add(&step.path, "at least one of objective, command");
         }
-        "correlate" if !has("window") => issues.add(path("window"), "missing"),
+        "correlate" if !has("window") => issues.add(path("window"), MISSING),
         "emit" if has("stream") != has("subject") => issues.add(&step.path, "both or neither of stream, subject"),
         "subagent" => exactly_one(step, &["instruction", "template"], issues),
         "wait" => {
@@ -57,7 +57,7 @@ pub(super) fn check(kind: &Kind, step: &Place, issues: &mut Issues) {
                 }
             }
             if step.text("on") == Some("mcp_task") && !has("task") {
-                issues.add(path("task"), "missing");
+                issues.add(path("task"), MISSING);
             }
         }
         _ => {}

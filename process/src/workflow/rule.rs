@@ -2,7 +2,7 @@
 
 use super::formats;
 use super::place::Place;
-use crate::issues::{Issues, child_path};
+use crate::issues::{Issues, MISSING, child_path};
 use crate::json::Value;
 use crate::validate::expect::{expect_mapping, refuse_unknown_keys, report_expected};
 
@@ -92,7 +92,7 @@ impl Rule {
     pub fn check_key(self, mapping: &Place, key: &str, issues: &mut Issues) {
         match mapping.get(key) {
             Some(member) => self.check(&member, issues),
-            None if matches!(self, Self::Required(_)) => issues.add(child_path(&mapping.path, key), "missing"),
+            None if matches!(self, Self::Required(_)) => issues.add(child_path(&mapping.path, key), MISSING),
             None => {}
         }
     }

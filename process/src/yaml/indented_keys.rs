@@ -11,7 +11,7 @@ use saphyr_parser::{Event, Parser, ScalarStyle};
 use super::TEXT_KEYS;
 use super::lines::LineFinder;
 use crate::issue_list::truncate_for_issue;
-use crate::issues::{Issues, child_path};
+use crate::issues::{Issues, MISSING, child_path};
 use crate::model::Issue;
 
 /// Each warning has the path that the key should have. `first_line` is the number of the first line of `text` in the file.
@@ -49,12 +49,12 @@ pub(crate) fn warn_of_indented_keys(text: &str, first_line: usize, warnings: &mu
 /// An invalid file has no warnings. So the issue about a missing key says where that key went.
 pub(crate) fn explain_missing_keys(issues: &mut [Issue], text: &str, first_line: usize) {
     let mut indented = Issues::default();
-    if issues.iter().any(|issue| issue.message == "missing") {
+    if issues.iter().any(|issue| issue.message == MISSING) {
         warn_of_indented_keys(text, first_line, &mut indented);
     }
     for cause in indented.into_vec() {
-        if let Some(issue) = issues.iter_mut().find(|issue| issue.message == "missing" && issue.path == cause.path) {
-            issue.message = format!("missing; {}", cause.message);
+        if let Some(issue) = issues.iter_mut().find(|issue| issue.message == MISSING && issue.path == cause.path) {
+            issue.message = format!("{MISSING}; {}", cause.message);
             issue.line = cause.line;
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use quorate_proto::{RELEASED_REASON, TAKEN_REASON};
+use quorate_proto::released_texts::{RELEASED_REASON, TAKEN_REASON};
 use quorate_statemachine::shard::change::SERVER;
 use quorate_statemachine::shard::event::{Event, JournalRow};
 

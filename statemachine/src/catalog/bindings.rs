@@ -39,9 +39,6 @@ pub struct Proposal {
 }
 
 impl Proposal {
-    /// In the audit log, its first change is these words and its id.
-    pub const IN_AUDIT_LOG: &str = "only proposes this, as";
-
     pub const LIFE: Span = Span(7 * 24 * 3_600_000);
 
     /// The same for two requests with the same result.

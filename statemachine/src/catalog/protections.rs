@@ -6,6 +6,7 @@ use agentprocess::time::Timestamp;
 use quorate_proto::bindings::Bindings;
 use quorate_proto::catalog::{CatalogCommand, KeyChange, SetBindings};
 use quorate_proto::pauses::PauseChange;
+use quorate_proto::released_texts::APPLY_AGAIN;
 use quorate_proto::schedules::{ScheduleCommand, TimeOutcome};
 use quorate_proto::{ClientInfo, RunId, codec};
 use sha2::{Digest as _, Sha256};
@@ -18,7 +19,7 @@ use super::schedules::{ScheduleEntry, ScheduleEvent};
 use super::{agent_keys, bindings, read, schedules};
 use crate::key_bytes::Reader;
 use crate::store::{Fatal, Read, Store};
-use crate::undone::{APPLY_AGAIN, Repeat, UndoneItem, UndoneKind, UndoneList};
+use crate::undone::{Repeat, UndoneItem, UndoneKind, UndoneList};
 
 /// The actor in the audit log.
 const BY: &str = "restore";

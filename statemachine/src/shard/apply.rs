@@ -225,7 +225,7 @@ fn apply_write(
             record_events(store, definitions, run, events, (&write.caller.id, at))?;
             refusal
         }
-        Err(CommandError::NotAccepted { run, step, issues }) => {
+        Err(CommandError::NotAccepted { run, step, issues, .. }) => {
             record_issues(store, definitions, (run, step), &issues, (&write.caller.id, at))?;
             refuse::not_accepted(issues)
         }

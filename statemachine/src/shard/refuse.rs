@@ -1,5 +1,6 @@
 //! The errors of commands, and the refusals that several commands share.
 
+use quorate_proto::released_texts::RUN_NOT_FOUND;
 use quorate_proto::{Code, ReachedLimit, Refusal, RunId, UsageLimit};
 
 use super::run::event::Event;
@@ -17,6 +18,8 @@ pub enum CommandError {
         step: u32,
         /// In ISSUE-ORDER.
         issues: Vec<String>,
+        /// Whether a gate does not allow the route.
+        is_by_gate: bool,
     },
     /// The refusal leaves events in the run.
     Recorded {
@@ -48,7 +51,7 @@ impl From<Denied> for CommandError {
 
 /// The same answer whether another organization has such a run or not (AUTH-401).
 pub fn run_not_found() -> Refusal {
-    Refusal::new(Code::NotFound, "No such run in this organization. Check the runId, or list runs with list_runs.")
+    Refusal::new(Code::NotFound, RUN_NOT_FOUND)
 }
 
 pub fn run_ended() -> Refusal {

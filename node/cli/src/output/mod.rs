@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_model::admin::{BindingsOfDraft, Draft, DraftPage, ErrorBody, Published, Subject, Version, VersionPage};
 use quorate_model::shell::quote;
-use quorate_statemachine::shard::refuse::run_not_found;
+use quorate_proto::released_texts::ServerRefusal;
 
 use self::suggestion::{complete_suggestion, suggest};
 use self::terminal::{escape_controls, line};
@@ -91,7 +91,7 @@ pub(crate) fn print_error_body(body: &ErrorBody, json: bool) -> anyhow::Error {
         eprintln!("{issue}");
     }
     // This message is written for agents, and names a tool.
-    let message = if error.message == run_not_found().message {
+    let message = if ServerRefusal::RunNotFound.is_in(&error.message) {
         "No such run in this organization. Check its id, or list the runs: quorate runs list"
     } else {
         &error.message

@@ -11,6 +11,7 @@ use quorate_model::admin::{
 use quorate_model::bindings::{BindingsFile, Context, FILE_BYTES_MAX, read, text_of};
 use quorate_model::shell::quote;
 use quorate_proto::controls::Controls;
+use quorate_proto::released_texts::read_changed_role;
 use reqwest::Method;
 use serde_json::json;
 
@@ -351,15 +352,8 @@ pub(crate) fn read_bindings(path: &Path) -> anyhow::Result<String> {
 
 /// For a line of [`Applied::changes`] that gives a role another group.
 fn advice_on_open_items(process: &str, change: &str) -> Option<String> {
-    let (role, groups) = change.strip_prefix("roles.")?.split_once(": changed from ")?;
-    // A name that is not plain YAML is written as a JSON string.
-    let first = serde_json::Deserializer::from_str(groups).into_iter::<String>().next().and_then(Result::ok);
-    let (old, new) = match first {
-        Some(old) => (old, groups.split_once("\" to ")?.1),
-        None => groups.split_once(" to ").map(|(old, new)| (old.to_owned(), new))?,
-    };
-    let old = quote(&old);
-    let new = quote(&serde_json::from_str(new).unwrap_or_else(|_| new.to_owned()));
+    let (role, old, new) = read_changed_role(change)?;
+    let [old, new] = [&old, &new].map(|group| quote(group));
     let selection = format!("--group {old} --to-group {new} --process {process} --role {}", quote(role));
     Some(format!(
         "open work items stay with {old}; to move them: {}",

@@ -11,6 +11,7 @@ use quorate_model::admin::{MadeByHandRequest, SkipActionRequest};
 use quorate_model::sentence::{AWAITS_SECOND_PERSON, after_without_process};
 use quorate_model::view::{Record, RunView, WorkItem};
 use quorate_proto::question::{Answer, Offer};
+use quorate_proto::released_texts::ServerRefusal;
 use reqwest::Method;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
@@ -364,7 +365,7 @@ impl Decide {
 
 /// The server's refusal of somebody who is not the assignee names neither.
 async fn with_caller_and_assignee(error: anyhow::Error, mcp: &Mcp, item: &WorkItem) -> anyhow::Error {
-    let Some(assignee) = item.assignee().filter(|_| error.to_string().contains("is assigned to decide it")) else {
+    let Some(assignee) = item.assignee().filter(|_| ServerRefusal::NotAssignee.is_in(&error.to_string())) else {
         return error;
     };
     let caller = mcp.token.text(&mcp.http).await.ok().and_then(|token| name_in_token(&token));

@@ -4,7 +4,8 @@
 //! are unknown always objects if the answer could depend on it.
 
 use quorate_proto::GroupId;
-use quorate_raft::raft::{NodeStats, Problems, ReplicaStats};
+use quorate_proto::released_texts::NodeProblem;
+use quorate_raft::raft::{NodeStats, ReplicaStats};
 
 use super::placement::{self, NodeSet, PlannerStep};
 use super::survey::Survey;
@@ -171,7 +172,7 @@ impl Survey {
 
     fn why_no_restart(&self, node: u64) -> Option<String> {
         let mut warnings = self.report(node)?.problems.warnings.iter();
-        warnings.any(|warning| warning.contains(Problems::CANNOT_RESTART)).then(|| {
+        warnings.any(|warning| NodeProblem::CannotRestart.is_in(warning)).then(|| {
             format!(
                 "node {node} cannot restart, since its TLS files or settings are invalid; see quorate cluster status"
             )

@@ -10,6 +10,7 @@ use std::sync::{Mutex, PoisonError};
 
 use futures_util::future::join_all;
 use quorate_proto::catalog::{CatalogCommand, NodeCommand};
+use quorate_proto::released_texts::{FINAL_REMOVAL, PeerFailure};
 use quorate_proto::{Command, GroupId, Refusal};
 use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::{MemberChange, RaftGroups};
@@ -25,9 +26,6 @@ pub const LEAVING: &str = "it was removed from the cluster; keep it running unti
 /// What they read once a member has confirmed that no group needs it.
 const UNNEEDED: &str =
     "it was removed from the cluster; stop it, or start it with an empty data folder to add it as a new node";
-/// A member's answer to a node that no group needs, if its removal is final. It has the form of an objection, so that a node of any
-/// release stays out.
-const FINAL: &str = "its removal is final, so it does not join again by itself";
 
 /// The removal of a node that no group needs any more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,7 +92,7 @@ pub async fn check_node_is_unneeded(groups: &RaftGroups, node: u64) -> Result<()
     }
     let is_final = survey.topology.final_removals.contains(&node);
     let objections = survey.check(groups, |survey| survey.why_unstoppable(&[node].into())).await;
-    objections.into_iter().next().or_else(|| is_final.then(|| FINAL.to_owned())).map_or(Ok(()), Err)
+    objections.into_iter().next().or_else(|| is_final.then(|| FINAL_REMOVAL.to_owned())).map_or(Ok(()), Err)
 }
 
 /// Why this node, whose store is damaged, cannot give up its replicas yet.
@@ -105,7 +103,7 @@ pub async fn check_this_node_is_replaceable(groups: &RaftGroups) -> Result<(), S
         ..Topology::default()
     });
     if topology.final_removals.contains(&groups.node()) {
-        return Err(FINAL.to_owned());
+        return Err(FINAL_REMOVAL.to_owned());
     }
     let reports = groups.statuses(topology.replica_nodes()).await;
     let healthy =
@@ -124,7 +122,7 @@ impl ClusterMember {
         let addresses: BTreeSet<_> = known.chain(self.settings.join.iter().cloned()).filter(|a| a != own).collect();
         let asked = addresses.iter().map(|address| self.connector.check_unneeded(address, cluster, self.identity.node));
         let (unneeded, needed): (Vec<_>, Vec<_>) = join_all(asked).await.into_iter().partition(Result::is_ok);
-        if needed.iter().any(|answer| answer.as_ref().is_err_and(|why| why == FINAL)) {
+        if needed.iter().any(|answer| answer.as_ref().is_err_and(|why| PeerFailure::FinalRemoval.is_in(why))) {
             return Ok(Removal::Final);
         }
         if !unneeded.is_empty() {

@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, select_ok};
 use quorate_env::network::limits::{CONNECT_TIMEOUT, JOIN_TIMEOUT};
-use quorate_env::network::{Connection, Endpoint, Network, SLOW_LOOKUP, error_text, explain};
+use quorate_env::network::{Connection, Endpoint, Network, error_text, explain};
 use quorate_proto::catalog::Node;
 use quorate_proto::peers::{JoinRequest, NodeInfoResponse, UnneededRequest};
+use quorate_proto::released_texts::SLOW_LOOKUP;
 use quorate_proto::{FeatureLevels, codec};
 use tokio::time::timeout;
 use tonic::Code;

@@ -8,6 +8,7 @@ use agentprocess::time::Timestamp;
 use quorate_env::clock::Clock;
 use quorate_env::network::TlsSession;
 use quorate_proto::peers::{self, Hello};
+use quorate_proto::released_texts::{OTHER_CLUSTER, OTHER_KEY, OTHER_NODE};
 use quorate_proto::{FeatureLevels, Release};
 
 use super::node_key::{NodeKey, PublicKey, is_signed_by};
@@ -79,7 +80,7 @@ impl LocalNode {
         if let Some(key) = lock(&self.known_keys).get(&hello.node)
             && !is_signed_by(*key, &hello, session)
         {
-            return Err(format!("it cannot prove that it is node {}: it has another key than that node", hello.node));
+            return Err(format!("{OTHER_KEY} that it is node {}: it has another key than that node", hello.node));
         }
         Ok(hello)
     }
@@ -90,10 +91,10 @@ impl LocalNode {
         if hello.cluster != self.cluster {
             // The peer may have sent a text of any length.
             let theirs: String = hello.cluster.chars().take(64).collect();
-            return Err(format!("it belongs to cluster {theirs:?}, but this node belongs to {:?}", self.cluster));
+            return Err(format!("{OTHER_CLUSTER} {theirs:?}, but this node belongs to {:?}", self.cluster));
         }
         if let Some(expected) = expected.filter(|expected| *expected != hello.node) {
-            return Err(format!("it is node {}, not node {expected}", hello.node));
+            return Err(format!("{OTHER_NODE} {}, not node {expected}", hello.node));
         }
         if hello.receiver != self.number {
             return Err(format!("it expected node {}, but this is node {}", hello.receiver, self.number));

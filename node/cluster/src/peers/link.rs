@@ -13,6 +13,7 @@ use quorate_env::backoff::Backoff;
 use quorate_env::network::limits::{BACKOFF_MAX, BACKOFF_MIN, RELAY_DELAY, STABLE_AFTER};
 use quorate_proto::Release;
 use quorate_proto::peers::Setting;
+use quorate_proto::released_texts::PeerFailure;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
@@ -20,7 +21,7 @@ use super::client::first_success;
 use super::exchange::{Exchange, Hop, Route};
 use super::hello::{Build, LocalNode, build, release};
 use super::skew::{Skew, SkewEstimator};
-use super::{AddressBook, BrokenLink, PeerStats, REMOVED, lock};
+use super::{AddressBook, BrokenLink, PeerStats, lock};
 
 pub(super) struct Link {
     pub(super) local: Arc<LocalNode>,
@@ -123,7 +124,7 @@ impl Link {
             tokio::select! {
                 biased;
                 reason = self.run_direct() => {
-                    if reason.contains(REMOVED) {
+                    if PeerFailure::Removed.is_in(&reason) {
                         return;
                     }
                 }

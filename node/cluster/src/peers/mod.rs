@@ -31,6 +31,7 @@ use futures_util::future::BoxFuture;
 use quorate_env::network::{REFUSED, TlsSession};
 use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::peers::Hello;
+use quorate_proto::released_texts::{PeerFailure, REMOVED};
 use quorate_proto::{GroupId, Release};
 use quorate_raft::raft::{PeerCallError, RaftGroups, ReplicaStats, Transport};
 use tokio::sync::watch;
@@ -45,9 +46,6 @@ pub use node_key::{NodeKey, PublicKey};
 pub use secret::{ClusterSecret, ProofOf};
 pub use serve::RequestHandler;
 pub use skew::Skew;
-
-/// Each refusal of a removed node contains this text. [`Peers::is_refused`] searches for it.
-const REMOVED: &str = "was removed from the cluster";
 
 /// The connections of this node to its peers.
 pub struct Peers {
@@ -188,7 +186,7 @@ impl Peers {
 
     /// Whether a peer refuses this node because it was removed from the cluster.
     pub fn is_refused(&self) -> bool {
-        self.stats().into_iter().filter_map(|peer| peer.disconnected).any(|reason| reason.contains(REMOVED))
+        self.stats().into_iter().filter_map(|peer| peer.disconnected).any(|reason| PeerFailure::Removed.is_in(&reason))
     }
 
     /// The difference between the system clocks of each peer and this node, if known.

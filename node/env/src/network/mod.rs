@@ -74,9 +74,6 @@ pub struct TlsSession(pub Vec<u8>);
 /// Part of the system's error when no process listens at an address.
 pub const REFUSED: &str = "Connection refused";
 
-/// Part of the error when the lookup of a host name takes too long.
-pub const SLOW_LOOKUP: &str = "DNS has not answered for its host name";
-
 /// Adds what an operator can do about a failed connection, and says which of the two nodes refuses a certificate.
 pub fn explain(reason: &str) -> String {
     if reason.contains("failed to lookup address") {

@@ -6,7 +6,7 @@ use quorate_proto::Caller;
 use quorate_service::api::{Api, KeyError};
 
 use super::issuer::Refusal;
-use super::{AuthError, Authenticator};
+use super::{AuthError, Authenticator, TokenFault};
 
 impl Authenticator {
     /// Accepts the agent keys of this node's catalog from now on, also after the settings have changed.
@@ -31,8 +31,8 @@ impl Authenticator {
         let api = self.api.get().and_then(Weak::upgrade).ok_or(AuthError::CatalogUnavailable)?;
         // In a box, since most requests have no key.
         Box::pin(api.authenticate_key(token)).await.map_err(|error| match error {
-            KeyError::Unknown => AuthError::Invalid("unknown or revoked key"),
-            KeyError::Expired => AuthError::Invalid("expired key"),
+            KeyError::Unknown => AuthError::Invalid(TokenFault::UnknownOrRevokedKey),
+            KeyError::Expired => AuthError::Invalid(TokenFault::ExpiredKey),
             KeyError::Unavailable => AuthError::CatalogUnavailable,
         })
     }

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::config::{ConditionConfig, IssuerConfig, RuleConfig};
-use super::{Authenticator, now, rules, unverified_claims, validity};
+use super::{Authenticator, TokenFault, now, rules, unverified_claims, validity};
 
 /// Contains neither the token nor its signature, and only the claims that the settings name.
 #[derive(Debug, Serialize)]
@@ -131,11 +131,13 @@ impl Authenticator {
         };
         let Some(claims) = claims else { return explanation };
         let faults = validity::faults(config, &claims, now(), self.leeway_s);
-        let is_timely = !faults.iter().any(|fault| ["expired", "not valid yet", "malformed"].contains(fault));
+        let is_timely = !faults
+            .iter()
+            .any(|fault| [TokenFault::Expired, TokenFault::NotValidYet, TokenFault::Malformed].contains(fault));
         check("time", is_timely, time_limits(&claims));
         let accepted = &config.audience;
         let detail = format!("{}; the setting audience has {accepted:?}", claims.get("aud").unwrap_or(&Value::Null));
-        check("audience", !faults.contains(&"wrong audience"), detail);
+        check("audience", !faults.contains(&TokenFault::WrongAudience), detail);
         if let Err(error) = rules::caller(config, &claims) {
             check("rules", false, error);
         }

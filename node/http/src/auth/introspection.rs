@@ -6,6 +6,7 @@ use serde_json::Value;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::AuthError;
+use super::TokenFault;
 use super::config::IntrospectionConfig;
 use super::health::Outage;
 use super::issuer::Refusal;
@@ -76,11 +77,11 @@ impl Introspection {
         match answer.get("active").and_then(Value::as_bool) {
             None => Err(Refusal::unavailable("the issuer's answer about the token lacks \"active\"".to_owned())),
             Some(false) => {
-                Err(Refusal::invalid("not active", "the issuer says that the token is not active".to_owned()))
+                Err(Refusal::invalid(TokenFault::NotActive, "the issuer says that the token is not active".to_owned()))
             }
             Some(true) => match answer.get("iss").filter(|iss| is_other(iss)) {
                 Some(other) => Err(Refusal {
-                    error: AuthError::Invalid("unknown issuer"),
+                    error: AuthError::Invalid(TokenFault::UnknownIssuer),
                     detail: format!("the token is active, but its issuer is {other}"),
                 }),
                 None => Ok(answer),

@@ -13,7 +13,7 @@ use super::key_source::{KeyError, KeySource, RemoteKeys};
 use super::keys::KeySet;
 use super::provider::{Provider, ProviderMetrics};
 use super::sign_in::SignIn;
-use super::{AuthError, unverified_claims};
+use super::{AuthError, TokenFault, unverified_claims};
 
 pub struct Issuer {
     pub config: IssuerConfig,
@@ -38,8 +38,8 @@ pub struct Refusal {
 }
 
 impl Refusal {
-    pub fn invalid(reason: &'static str, detail: String) -> Self {
-        Self { error: AuthError::Invalid(reason), detail }
+    pub fn invalid(fault: TokenFault, detail: String) -> Self {
+        Self { error: AuthError::Invalid(fault), detail }
     }
 
     pub fn unavailable(detail: String) -> Self {
@@ -102,36 +102,37 @@ impl Issuer {
         match &self.verifier {
             Verifier::Keys(keys) => self.verify(keys, token).await,
             // The connection to the issuer shows who sent it (OpenID Connect Core §3.1.3.7).
-            Verifier::Introspection(_) => unverified_claims(token)
-                .ok_or_else(|| Refusal::invalid("malformed", "the ID token is not a JSON Web Token".to_owned())),
+            Verifier::Introspection(_) => unverified_claims(token).ok_or_else(|| {
+                Refusal::invalid(TokenFault::Malformed, "the ID token is not a JSON Web Token".to_owned())
+            }),
         }
     }
 
     async fn verify(&self, keys: &KeySource, token: &str) -> Result<Value, Refusal> {
-        let malformed = |error| Refusal::invalid("malformed", format!("the token is malformed: {error}"));
+        let malformed = |error| Refusal::invalid(TokenFault::Malformed, format!("the token is malformed: {error}"));
         let header = jsonwebtoken::decode_header(token).map_err(malformed)?;
         let (algorithm, kid) = (header.alg, header.kid.as_deref());
         if !self.config.algorithms.iter().any(|allowed| Algorithm::from(*allowed) == algorithm) {
             let allowed = &self.config.algorithms;
             let detail = format!("it is signed with {algorithm:?}, but the setting algorithms has only {allowed:?}");
-            return Err(Refusal::invalid("algorithm not allowed", detail));
+            return Err(Refusal::invalid(TokenFault::AlgorithmNotAllowed, detail));
         }
         if header.crit.is_some() {
             let detail = "its header has critical extensions, which this server does not support".to_owned();
-            return Err(Refusal::invalid("algorithm not allowed", detail));
+            return Err(Refusal::invalid(TokenFault::AlgorithmNotAllowed, detail));
         }
         let key = keys.find(kid, algorithm).await.map_err(|error| match error {
             KeyError::Unknown => {
                 let id = kid
                     .map_or_else(|| "it names no key, and not exactly one".to_owned(), |kid| format!("no key {kid:?}"));
-                Refusal::invalid("unknown key", format!("{id} of the issuer fits {algorithm:?}"))
+                Refusal::invalid(TokenFault::UnknownKey, format!("{id} of the issuer fits {algorithm:?}"))
             }
             KeyError::Unavailable(error) => Refusal::unavailable(format!("cannot fetch the issuer's keys: {error}")),
         })?;
         signed_claims(token, &key, algorithm).map_err(|error| {
             let is_signature = matches!(error.kind(), jsonwebtoken::errors::ErrorKind::InvalidSignature);
             let detail = format!("the signature does not match the issuer's key: {error}");
-            if is_signature { Refusal::invalid("bad signature", detail) } else { malformed(error) }
+            if is_signature { Refusal::invalid(TokenFault::BadSignature, detail) } else { malformed(error) }
         })
     }
 }

@@ -19,6 +19,7 @@ pub mod sign_in;
 #[cfg(test)]
 pub(crate) mod tests;
 mod token_cache;
+mod token_fault;
 mod validate;
 mod validity;
 
@@ -39,6 +40,7 @@ use people::People;
 use provider::ProviderMetrics;
 use seen_groups::SeenGroups;
 use token_cache::TokenCache;
+pub use token_fault::TokenFault;
 pub(crate) use validity::RESOURCE_QUERIES;
 
 /// Enough for the most groups that a token can have, with ids of Entra ID.
@@ -53,7 +55,7 @@ const REFUSED_TTL: Duration = Duration::from_secs(10);
 pub enum AuthError {
     /// 401. The token is malformed, expired, for another audience, or not signed by a trusted issuer.
     #[error("the access token is not valid: {0}")]
-    Invalid(&'static str),
+    Invalid(TokenFault),
     /// 403. The token is valid, but the identity rules do not accept it.
     #[error("the access token is valid, but this server grants no access to its owner")]
     NoIdentity,
@@ -88,7 +90,7 @@ impl AuthError {
     /// For metrics.
     pub fn reason(&self) -> &'static str {
         match self {
-            Self::Invalid(reason) => reason,
+            Self::Invalid(fault) => fault.as_str(),
             Self::NoIdentity => "no identity",
             Self::GroupOverage => "group overage",
             Self::Unavailable => "issuer unavailable",
@@ -230,21 +232,21 @@ impl Authenticator {
     /// Also returns when the token expires.
     async fn caller(&self, issuer: &Issuer, token: &str) -> Result<(Caller, Duration), Refusal> {
         let claims = issuer.claims(token).await.inspect_err(|refusal| {
-            if refusal.error == AuthError::Invalid("algorithm not allowed") && issuer.has_signed(token) {
+            if refusal.error == AuthError::Invalid(TokenFault::AlgorithmNotAllowed) && issuer.has_signed(token) {
                 issuer.verdicts.refused(&refusal.detail);
             }
         })?;
         let name = &issuer.config.issuer;
-        if let Some(fault) = validity::faults(&issuer.config, &claims, now(), self.leeway_s).first() {
-            match *fault {
-                // Clients find out in this way that they need a new token.
-                "expired" => {}
-                "wrong audience" => issuer.verdicts.refused(&format!(
+        if let Some(&fault) = validity::faults(&issuer.config, &claims, now(), self.leeway_s).first() {
+            // A token that has expired is no fault of the settings: clients find out in this way that they need a new one.
+            if fault == TokenFault::WrongAudience {
+                issuer.verdicts.refused(&format!(
                     "the setting audience has {:?}, but the last token is for {}",
                     issuer.config.audience,
                     claims.get("aud").unwrap_or(&Value::Null)
-                )),
-                _ => issuer.verdicts.refused(&format!("the last token is {fault}")),
+                ));
+            } else if fault != TokenFault::Expired {
+                issuer.verdicts.refused(&format!("the last token is {fault}"));
             }
             return Err(Refusal::invalid(fault, format!("a token of {name}: {fault}")));
         }
@@ -271,12 +273,15 @@ impl Authenticator {
     /// The issuer of a token. Its claims are not verified yet: they only select the issuer.
     fn issuer(&self, token: &str) -> Result<&Issuer, Refusal> {
         if token.len() > TOKEN_BYTES_MAX {
-            return Err(Refusal::invalid("too long", format!("the token is longer than {TOKEN_BYTES_MAX} bytes")));
+            return Err(Refusal::invalid(
+                TokenFault::TooLong,
+                format!("the token is longer than {TOKEN_BYTES_MAX} bytes"),
+            ));
         }
         // No issuer may get an agent key.
         if token.starts_with(TOKEN_PREFIX) {
             let detail = "it is an agent key, which only a running server can check; see quorate agent-keys list";
-            return Err(Refusal::invalid("malformed", detail.to_owned()));
+            return Err(Refusal::invalid(TokenFault::Malformed, detail.to_owned()));
         }
         let Some(claims) = unverified_claims(token) else {
             // An opaque token does not name its issuer, so at most one issuer can have opaque tokens.
@@ -284,13 +289,13 @@ impl Authenticator {
             let detail = "it is not a JSON Web Token, and no issuer in the settings has introspection";
             return opaque
                 .filter(|_| !token.is_empty())
-                .ok_or_else(|| Refusal::invalid("malformed", detail.to_owned()));
+                .ok_or_else(|| Refusal::invalid(TokenFault::Malformed, detail.to_owned()));
         };
         let named = claims.get("iss").unwrap_or(&Value::Null);
         self.issuers.iter().find(|issuer| *named == issuer.config.issuer).ok_or_else(|| {
             let known: Vec<&str> = self.issuers.iter().map(|issuer| issuer.config.issuer.as_str()).collect();
             let detail = format!("its issuer (iss) is {named}, but the settings have only {known:?}");
-            Refusal::invalid("unknown issuer", detail)
+            Refusal::invalid(TokenFault::UnknownIssuer, detail)
         })
     }
 }

@@ -8,7 +8,7 @@ use super::config::IssuerConfig;
 use super::issuer::Issuer;
 use super::keys::KeySet;
 use super::provider::{Provider, ProviderMetrics};
-use super::{AuthError, now};
+use super::{AuthError, TokenFault, now};
 
 /// A `Date` header has whole seconds.
 const DATE_PRECISION_S: u64 = 1;
@@ -76,7 +76,7 @@ impl IssuerProbe {
     /// Asks about a token that does not exist.
     pub async fn introspection(&self) -> Outcome {
         match self.issuer.claims(&format!("quorate-doctor-{}", uuid::Uuid::new_v4())).await {
-            Err(refusal) if refusal.error == AuthError::Invalid("not active") => {
+            Err(refusal) if refusal.error == AuthError::Invalid(TokenFault::NotActive) => {
                 Outcome::works("the issuer answers this client that a made-up token is not active")
             }
             Err(refusal) => Outcome::call_failed(

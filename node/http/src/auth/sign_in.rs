@@ -21,7 +21,7 @@ use super::config::{IssuerConfig, SignInConfig};
 use super::issuer::{Issuer, Refusal};
 use super::provider::{Provider, ProviderMetrics, TIMEOUT, oauth_error};
 use super::validate::is_trustworthy_url;
-use super::{AuthError, Authenticator, identify, now, unverified_claims, validity};
+use super::{AuthError, Authenticator, TokenFault, identify, now, unverified_claims, validity};
 
 /// How long the issuer's addresses are kept.
 const KEEP: Duration = Duration::from_mins(10);
@@ -56,7 +56,7 @@ impl Answer {
     pub(super) fn code(&self) -> Result<&str, Refusal> {
         self.code.as_deref().ok_or_else(|| {
             let error = oauth_error(self.error.as_deref().unwrap_or("no code"), self.error_description.as_deref());
-            Refusal::invalid("refused by the issuer", format!("the issuer answers {error}"))
+            Refusal::invalid(TokenFault::RefusedByTheIssuer, format!("the issuer answers {error}"))
         })
     }
 }
@@ -175,7 +175,8 @@ impl Authenticator {
     fn sign_in(&self, issuer: &str) -> Result<(&Issuer, &SignIn), Refusal> {
         let found = self.issuers.iter().find(|one| one.config.issuer == issuer);
         let found = found.and_then(|issuer| Some((issuer, issuer.sign_in.as_ref()?)));
-        let unknown = || Refusal::invalid("unknown issuer", format!("the issuer {issuer:?} has no setting sign_in"));
+        let unknown =
+            || Refusal::invalid(TokenFault::UnknownIssuer, format!("the issuer {issuer:?} has no setting sign_in"));
         found.ok_or_else(unknown)
     }
 }
@@ -236,7 +237,7 @@ impl SignIn {
         let requires_name = endpoints.authorization_response_iss_parameter_supported;
         if answer.iss.as_ref().map_or(requires_name, |name| *name != attempt.issuer) {
             let detail = format!("the answer names the issuer {:?} instead of {:?}", answer.iss, attempt.issuer);
-            return Err(Refusal::invalid("unknown issuer", detail));
+            return Err(Refusal::invalid(TokenFault::UnknownIssuer, detail));
         }
         let mut fields = vec![
             ("grant_type", "authorization_code"),
@@ -266,7 +267,7 @@ impl SignIn {
             let info = info.map_err(|error| Refusal::unavailable(format!("the user info: {error}")))?;
             if info.get("sub") != claims.get("sub") {
                 let detail = "the user info has another sub than the ID token".to_owned();
-                return Err(Refusal::invalid("for another person", detail));
+                return Err(Refusal::invalid(TokenFault::ForAnotherPerson, detail));
             }
             more = info.as_object().cloned().unwrap_or_default();
         }
@@ -284,15 +285,15 @@ impl SignIn {
         let mut faults = validity::faults(&self.id_tokens, claims, now(), leeway_s);
         let is = |name: &str, value: &str| claims.get(name).is_some_and(|claim| claim == value);
         if !is("iss", &self.id_tokens.issuer) {
-            faults.push("unknown issuer");
+            faults.push(TokenFault::UnknownIssuer);
         }
         if claims.get("azp").is_some() && !is("azp", &self.config.client_id) {
-            faults.push("for another client");
+            faults.push(TokenFault::ForAnotherClient);
         }
         if !is("nonce", nonce) {
-            faults.push("from another sign-in");
+            faults.push(TokenFault::FromAnotherSignIn);
         }
-        faults.first().map_or(Ok(()), |fault| Err(Refusal::invalid(fault, format!("the ID token: {fault}"))))
+        faults.first().map_or(Ok(()), |fault| Err(Refusal::invalid(*fault, format!("the ID token: {fault}"))))
     }
 
     /// Callers at the same time share one request.

@@ -4,29 +4,30 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use super::TokenFault;
 use super::config::IssuerConfig;
 
 /// These choose the listed tools of a server or gateway. A token for a URL with one of them is a token for the URL without it.
 pub const RESOURCE_QUERIES: [&str; 3] = ["?tools=all", "?tools=none", "?tools=steps"];
 
 /// Every reason to refuse the token.
-pub fn faults(issuer: &IssuerConfig, claims: &Value, now: Duration, leeway_s: u64) -> Vec<&'static str> {
+pub fn faults(issuer: &IssuerConfig, claims: &Value, now: Duration, leeway_s: u64) -> Vec<TokenFault> {
     let (now, leeway) = (now.as_secs_f64(), Duration::from_secs(leeway_s).as_secs_f64());
     let mut faults = Vec::new();
     match seconds(claims, "exp") {
-        Ok(Some(exp)) if exp + leeway < now => faults.push("expired"),
+        Ok(Some(exp)) if exp + leeway < now => faults.push(TokenFault::Expired),
         Ok(Some(_)) => {}
         // The issuer was just asked, so its answer is valid for a moment.
         Ok(None) if issuer.introspection.is_some() => {}
-        Ok(None) | Err(()) => faults.push("malformed"),
+        Ok(None) | Err(()) => faults.push(TokenFault::Malformed),
     }
     match seconds(claims, "nbf") {
-        Ok(Some(nbf)) if now + leeway < nbf => faults.push("not valid yet"),
+        Ok(Some(nbf)) if now + leeway < nbf => faults.push(TokenFault::NotValidYet),
         Ok(_) => {}
-        Err(()) => faults.push("malformed"),
+        Err(()) => faults.push(TokenFault::Malformed),
     }
     if !issuer.audience.is_empty() && !has_audience(claims, &issuer.audience) {
-        faults.push("wrong audience");
+        faults.push(TokenFault::WrongAudience);
     }
     faults
 }

@@ -14,6 +14,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt as _;
 use quorate_env::live::Live;
 use quorate_proto::agent_keys::TOKEN_PREFIX;
+use quorate_proto::released_texts::TOKEN_REQUIRED;
 use quorate_proto::{Caller, CallerKind, Grant};
 use quorate_service::api::{ACTIONS_PROFILE, COPY_PROFILE, TOOLS_PROFILE};
 use serde_json::{Value, json};
@@ -111,7 +112,7 @@ impl BearerAuth {
             }
         };
         self.metrics.count_auth_refusal(auth_error.map_or("no token", AuthError::reason));
-        let text = auth_error.map_or_else(|| "an access token is required".to_owned(), ToString::to_string);
+        let text = auth_error.map_or_else(|| TOKEN_REQUIRED.to_owned(), ToString::to_string);
         let body = json!({ "error": error, "error_description": text });
         let mut response = (status, Json(body)).into_response();
         if status == StatusCode::UNAUTHORIZED {

@@ -11,6 +11,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use ipnet::IpNet;
 use quorate_env::live::Live;
+use quorate_proto::released_texts::HOST_NOT_ALLOWED;
 
 const X_FORWARDED_FOR: &str = "x-forwarded-for";
 
@@ -106,7 +107,7 @@ pub async fn check(State(guard): State<LiveGuard>, mut request: Request, next: N
     let guard = guard.get();
     if !guard.allows_host(&request) {
         let text =
-            "this host name is not allowed here; see the setting allowed_hosts, or use /readyz for health checks\n";
+            format!("this {HOST_NOT_ALLOWED} here; see the setting allowed_hosts, or use /readyz for health checks\n");
         return (StatusCode::FORBIDDEN, text).into_response();
     }
     if let Some(ConnectInfo(peer)) = request.extensions().get::<ConnectInfo<IpAddr>>().copied() {

@@ -7,6 +7,7 @@ use axum::http::StatusCode;
 use axum::http::header::CACHE_CONTROL;
 use axum::response::IntoResponse;
 use axum::routing::get;
+use quorate_proto::released_texts::NOT_READY;
 use quorate_raft::raft::Problems;
 
 use super::observe::Metrics;
@@ -20,9 +21,9 @@ pub fn public_health(readiness: Readiness) -> Router {
         let problems = readiness();
         async move {
             if problems.await.blocking.is_empty() {
-                (StatusCode::OK, "ready\n")
+                (StatusCode::OK, "ready\n".to_owned())
             } else {
-                (StatusCode::SERVICE_UNAVAILABLE, "not ready\n")
+                (StatusCode::SERVICE_UNAVAILABLE, format!("{NOT_READY}\n"))
             }
         }
     };

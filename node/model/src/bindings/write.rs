@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use agentprocess::json::{Object, Value};
+use quorate_proto::released_texts::changed_value;
 
 use super::{BindingsFile, is_odd, sections};
 
@@ -131,7 +132,7 @@ fn compare(path: &[&str], old: Option<&Value>, new: Option<&Value>, changes: &mu
         return;
     }
     let change = match (old.map(flow), new.map(flow)) {
-        (Some(old), Some(new)) => format!("changed from {old} to {new}"),
+        (Some(old), Some(new)) => changed_value(&old, &new),
         (Some(old), None) => format!("removed, was {old}"),
         (None, new) => format!("set to {}", new.unwrap_or_default()),
     };

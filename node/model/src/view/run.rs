@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use agentprocess::json::Object;
 use quorate_proto::question::Offer;
-use quorate_statemachine::shard::actions::plan::{HEADING, QUESTION_HEADING};
+use quorate_proto::released_texts::without_allowed;
 use quorate_statemachine::shard::questions::offers;
 use serde::{Deserialize, Deserializer};
 
@@ -186,38 +186,4 @@ fn text_of_author<'de, D: Deserializer<'de>>(json: D) -> Result<String, D::Error
     let mut text = String::deserialize(json)?;
     text.truncate(without_allowed(&text).len());
     Ok(text)
-}
-
-/// Removes what the server adds for clients that know only the protocol. Its arguments are JSON, so they have no line feed and cannot
-/// contain the heading. An author can write the heading, so the lines after it must have the form of the server's.
-fn without_allowed(text: &str) -> &str {
-    let splits = [HEADING, QUESTION_HEADING].into_iter().filter_map(|heading| text.rsplit_once(heading));
-    let Some((own, added)) = splits.max_by_key(|(own, _)| own.len()) else { return text };
-    let is_of_server = |line: &str| match line.split(' ').collect::<Vec<_>>()[..] {
-        ["Action", number, tool, ..] => number.ends_with(':') && tool.contains('/'),
-        [_, "may", "call", tool, ..] => tool.contains('/'),
-        [_, "gets", "a", "receipt", "for", values, ..] => values.starts_with('{'),
-        _ => line == "No action is proposed." || line.starts_with("It allows more calls than fit here."),
-    };
-    let is_list = added.strip_prefix('\n').is_some_and(|lines| lines.split('\n').all(is_of_server));
-    if is_list || added.starts_with(" more than fits here.") { own } else { text }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_text_loses_only_what_the_server_has_added() {
-        let author = format!("Pay?{HEADING}\n- It pays.");
-        for added in [
-            "\nAction 1: bank/pay {\"to\":\"\\n\\nApproving does this:\"}\npay gets a receipt for {}.",
-            "\nNo action is proposed.\npay may call bank/pay once with {}.",
-            " more than fits here. Decide on the page of this work item.",
-        ] {
-            assert_eq!(without_allowed(&format!("{author}{HEADING}{added}")), author);
-            assert_eq!(without_allowed(&format!("{author}{QUESTION_HEADING}{added}")), author);
-        }
-        assert_eq!(without_allowed(&author), author);
-    }
 }

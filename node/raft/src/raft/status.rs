@@ -7,6 +7,7 @@ use std::time::Duration;
 use agentprocess::time::Timestamp;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_proto::GroupId;
+use quorate_proto::released_texts::{NO_LEADER, NodeProblem};
 use serde::{Deserialize, Serialize};
 
 use super::group::Group;
@@ -20,7 +21,6 @@ use crate::groups::Groups as _;
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// An election takes less time. A shard without a leader for longer has lost the majority of its voters.
 const ELECTION_LIMIT: Duration = Duration::from_secs(5);
-const NO_LEADER: &str = "has no leader";
 
 /// What is wrong on a node, in words for operators.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,12 +32,9 @@ pub struct Problems {
 }
 
 impl Problems {
-    /// A warning has these words if the node runs with settings or TLS files that are no longer those on its disk.
-    pub const CANNOT_RESTART: &str = "cannot restart";
-
     /// Whether the node lacks only leaders, of groups that have their majority. Each move of a leader causes this for a moment.
     pub fn awaits_election(&self) -> bool {
-        !self.blocking.is_empty() && self.blocking.iter().all(|problem| problem.ends_with(NO_LEADER))
+        !self.blocking.is_empty() && self.blocking.iter().all(|problem| NodeProblem::NoLeader.is_in(problem))
     }
 }
 

@@ -16,6 +16,7 @@ use quorate_cluster::peers::{PeerStats, Peers};
 use quorate_env::live::Live;
 pub use quorate_env::metrics::encode_gauges;
 use quorate_proto::GroupId;
+use quorate_proto::released_texts::NodeProblem;
 use quorate_raft::raft::{RaftGroups, ReplicaStats};
 
 /// Name, help text and value of a metric for each group or peer.
@@ -89,10 +90,7 @@ impl NodeMetrics {
     }
 
     fn cannot_restart(&self) -> bool {
-        self.settings_problems
-            .get()
-            .iter()
-            .any(|problem| problem.contains(quorate_raft::raft::Problems::CANNOT_RESTART))
+        self.settings_problems.get().iter().any(|problem| NodeProblem::CannotRestart.is_in(problem))
             || self.peers.as_ref().is_some_and(|peers| peers.certificate_problem().is_some())
     }
 

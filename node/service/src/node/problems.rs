@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use quorate_cluster::cluster::topology::{Report, Topology, reported_leaders};
 use quorate_cluster::peers::{BrokenLink, PeerStats, Peers};
-use quorate_env::network::SLOW_LOOKUP;
 use quorate_model::admin::{ClusterStatus, GroupStatus, NodeStatus, ReplicaStatus};
+use quorate_proto::released_texts::PeerFailure;
 use quorate_raft::raft::{RaftGroups, ReplicaStats};
 
 /// A replica that lacks more than `behind_max` log entries is reported.
@@ -68,22 +68,31 @@ fn unreachable_node(node: u64, reason: &str, if_lost: &str) -> String {
 fn connection_advice(reason: &str) -> Option<&'static str> {
     let advice = [
         (
-            "invalid peer certificate",
+            reason.contains("invalid peer certificate"),
             "Its certificate must be signed by the authority in cluster.tls, for the host in its cluster.address.",
         ),
         (
-            "fatal alert",
+            reason.contains("fatal alert"),
             "It does not accept the certificate of this node, which must be signed by the authority in its cluster.tls.",
         ),
-        ("it belongs to cluster", "Another cluster uses its address. Start it with its own data folder and settings."),
         (
-            "it cannot prove",
+            PeerFailure::OtherCluster.is_in(reason),
+            "Another cluster uses its address. Start it with its own data folder and settings.",
+        ),
+        (
+            PeerFailure::OtherKey.is_in(reason),
             "Another node uses its number, or a copy of its data folder. Start only the one that joined.",
         ),
-        (SLOW_LOOKUP, "Check the name servers of the node that reports this. It connects once it has an answer."),
-        ("it is node ", "Another node uses its address. Start it with its own data folder and settings."),
+        (
+            PeerFailure::SlowLookup.is_in(reason),
+            "Check the name servers of the node that reports this. It connects once it has an answer.",
+        ),
+        (
+            PeerFailure::OtherNode.is_in(reason),
+            "Another node uses its address. Start it with its own data folder and settings.",
+        ),
     ];
-    advice.into_iter().find(|(part, _)| reason.contains(part)).map(|(_, advice)| advice)
+    advice.into_iter().find_map(|(applies, advice)| applies.then_some(advice))
 }
 
 /// The peers that one node refuses or is refused by. If the node has other faults, also the peers that do not answer,

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use quorate_cluster::peers::Peers;
 use quorate_env::live::Live;
 use quorate_proto::peers::Setting;
-use quorate_raft::raft::{Problems, Warnings};
+use quorate_proto::released_texts::CANNOT_RESTART;
+use quorate_raft::raft::Warnings;
 use sha2::{Digest as _, Sha256};
 
 use super::problems::broken_links;
@@ -32,8 +33,7 @@ pub(super) fn warnings(
         warnings.extend(runner.problems());
         let Some(peers) = &peers else { return warnings };
         warnings.extend(peers.certificate_problem().map(|why| {
-            let effect = Problems::CANNOT_RESTART;
-            format!("it {effect} or reconnect with its certificate: {why}; replace the files in cluster.tls")
+            format!("it {CANNOT_RESTART} or reconnect with its certificate: {why}; replace the files in cluster.tls")
         }));
         warnings.extend(broken_links(peers));
         warnings.extend(comparison.iter().flat_map(|comparison| comparison.problems()));

@@ -11,6 +11,7 @@ use quorate_model::admin::{
     NodeDiagnostics, Removed, ShardCount,
 };
 use quorate_proto::catalog::{CatalogCommand, ChangeId, NodeCommand};
+use quorate_proto::released_texts::ADD_AGAIN_ADVICE;
 use quorate_proto::{Caller, Code, FeatureLevels};
 use quorate_raft::groups::Unavailable;
 
@@ -30,9 +31,7 @@ pub type Plan = Arc<dyn Fn() -> BoxFuture<'static, Result<ClusterPlan, Unavailab
 /// Checks once whether it is safe to go on.
 pub type CheckGate = Arc<dyn Fn(GateQuery) -> BoxFuture<'static, Result<Gate, OperationError>> + Send + Sync>;
 
-/// The end of the catalog's refusal to change a removed node. Refusals are stored, so all releases must write the same text.
-const STORED_ADVICE: &str = "To add it again, start it with an empty data folder.";
-/// What operators read instead, since a group may still need that folder.
+/// What operators read instead of [`ADD_AGAIN_ADVICE`], since a group may still need the data folder.
 const SAFE_ADVICE: &str = "Keep its data folder until quorate cluster wait --can-stop allows you to stop it.";
 
 impl Operations {
@@ -173,7 +172,7 @@ impl Operations {
         let (org, by) = (caller.org.clone(), caller.id.clone());
         let mut result = self.change_catalog(caller, id, CatalogCommand::NodeByOperator { org, by, command }).await;
         if let Err(OperationError::Refused(refusal)) = &mut result {
-            refusal.message = refusal.message.replace(STORED_ADVICE, SAFE_ADVICE);
+            refusal.message = refusal.message.replace(ADD_AGAIN_ADVICE, SAFE_ADVICE);
         }
         result.map(drop)
     }

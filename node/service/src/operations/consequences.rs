@@ -7,6 +7,7 @@ use quorate_model::sentence::quantity;
 use quorate_proto::Caller;
 use quorate_proto::bindings::Bindings;
 use quorate_proto::catalog::SetBindings;
+use quorate_proto::released_texts::NEXT_TIMES_LABEL;
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::names::label;
 use quorate_statemachine::catalog::{read, schedules};
@@ -87,7 +88,7 @@ impl Operations {
             let Some(times) = check(&new.cron, &new.zone).ok().filter(|_| !is_same) else { continue };
             let next: Vec<_> =
                 times.all_after(self.api.clock().now()).take(NEXT_TIMES).map(|time| times.show(time)).collect();
-            lines.push(format!("schedules.{name}: {} Next: {}", times.describe(), next.join(", ")));
+            lines.push(format!("schedules.{name}: {} {NEXT_TIMES_LABEL}{}", times.describe(), next.join(", ")));
         }
         lines
     }

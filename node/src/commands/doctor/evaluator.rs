@@ -2,7 +2,7 @@
 
 use agentprocess::json::{Object, Value};
 use agentprocess::{Question, QuestionKind};
-use quorate_env::evaluator::EvaluatorRequest;
+use quorate_env::evaluator::{EvaluatorError, EvaluatorRequest};
 use quorate_model::outcome::Outcome;
 
 use super::{Check, environment, with_causes};
@@ -25,25 +25,26 @@ async fn ask(config: &EvaluatorConfig) -> Outcome {
     match evaluator.probe(&request()).await {
         Ok(evaluated) => Outcome::works(format!("the model {} answered a yes/no question", evaluated.model)),
         Err(error) => {
-            let error = error.to_string();
-            let has = |word: &str| error.contains(word);
-            let repair = if has("no answer within") {
-                "Check that the evaluator is up. If its model is slow, raise evaluator.timeout_s."
-            } else if has("status 401") || has("status 403") {
-                "Check the key in the variable that evaluator.api_key_env names, and that it may use this model."
-            } else if has("status 404") {
-                "Check evaluator.model and the URL. base_url ends before /chat/completions."
-            } else if has("status 429") {
-                "Check the quota and the rate limit of the key."
-            } else if has("status 5") {
-                "The evaluator has a fault of its own. Read its log, or try again later."
-            } else {
-                return Outcome::call_failed(
-                    error,
-                    "Check that evaluator.kind, the URL and the model fit the service.",
-                );
+            let status =
+                if let EvaluatorError::Status(rejection) = &error { Some(rejection.status.as_u16()) } else { None };
+            let repair = match status {
+                _ if matches!(error, EvaluatorError::TimedOut(_)) => {
+                    "Check that the evaluator is up. If its model is slow, raise evaluator.timeout_s."
+                }
+                Some(401 | 403) => {
+                    "Check the key in the variable that evaluator.api_key_env names, and that it may use this model."
+                }
+                Some(404) => "Check evaluator.model and the URL. base_url ends before /chat/completions.",
+                Some(429) => "Check the quota and the rate limit of the key.",
+                Some(500..600) => "The evaluator has a fault of its own. Read its log, or try again later.",
+                _ => {
+                    return Outcome::call_failed(
+                        error.to_string(),
+                        "Check that evaluator.kind, the URL and the model fit the service.",
+                    );
+                }
             };
-            Outcome::failed(error, repair)
+            Outcome::failed(error.to_string(), repair)
         }
     }
 }

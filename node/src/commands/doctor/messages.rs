@@ -7,7 +7,9 @@ use lettre::Address;
 use quorate_adapters::notices::Delivery;
 use quorate_adapters::outbox::{Destination, Webhook};
 use quorate_env::clock::system_time;
-use quorate_env::delivery::{Item, Letter, NoticeSender as _, NotificationSender as _, channel_name, parse_channel};
+use quorate_env::delivery::{
+    DeliveryError, Item, Letter, NoticeSender as _, NotificationSender as _, WebhookError, channel_name, parse_channel,
+};
 use quorate_model::outcome::Outcome;
 use quorate_proto::shard::Notification;
 use quorate_proto::{RunId, ShardedId};
@@ -102,7 +104,7 @@ async fn post_to_channel(config: &Config, address: &str) -> Outcome {
     match delivery(config) {
         Ok(delivery) => {
             let sent = delivery.send(&channel_name(address), &test_id(), &letter(config), &config.public_url).await;
-            posted(sent.map_err(|error| error.to_string()))
+            posted(sent)
         }
         Err(outcome) => outcome,
     }
@@ -135,7 +137,7 @@ async fn post_to_webhook(config: &Config, url: &str) -> Outcome {
     match receiver(config, url) {
         Ok(webhook) => {
             let sent = Destination::Webhook(webhook).send(&test_id(), &notification).await;
-            posted(sent.map_err(|error| error.to_string()))
+            posted(sent.map_err(DeliveryError::Channel))
         }
         Err(outcome) => outcome,
     }
@@ -160,19 +162,28 @@ async fn connect(config: &Config, url: &str) -> Outcome {
     }
 }
 
-fn posted(result: Result<(), String>) -> Outcome {
+fn posted(result: Result<(), DeliveryError>) -> Outcome {
     let Err(error) = result else { return Outcome::works("the receiver accepted a test message") };
-    let has = |statuses: &[&str]| statuses.iter().any(|status| error.contains(&format!("status {status}")));
-    let repair = if has(&["401", "403"]) {
-        "Check that the URL is still valid. A receiver that checks signatures needs the secret in notifications.secret_env."
-    } else if has(&["404", "410", "30"]) {
-        "The URL is wrong, moved or revoked. Copy the present one from the receiver."
-    } else if has(&["400", "415", "422"]) {
-        "The receiver expects another format. Check the prefix of a channel's URL, such as slack+ or teams+."
-    } else {
-        "Read the receiver's log, or try again later."
+    let status = match &error {
+        DeliveryError::Channel(WebhookError::Refused(rejection))
+        | DeliveryError::Permanent(WebhookError::Refused(rejection)) => Some(rejection.status.as_u16()),
+        DeliveryError::Channel(_)
+        | DeliveryError::Permanent(_)
+        | DeliveryError::Failed(_)
+        | DeliveryError::Refused(_)
+        | DeliveryError::ServerUnavailable(_) => None,
     };
-    Outcome::call_failed(error, repair)
+    let repair = match status {
+        Some(401 | 403) => {
+            "Check that the URL is still valid. A receiver that checks signatures needs the secret in notifications.secret_env."
+        }
+        Some(404 | 410 | 300..310) => "The URL is wrong, moved or revoked. Copy the present one from the receiver.",
+        Some(400 | 415 | 422) => {
+            "The receiver expects another format. Check the prefix of a channel's URL, such as slack+ or teams+."
+        }
+        _ => "Read the receiver's log, or try again later.",
+    };
+    Outcome::call_failed(error.to_string(), repair)
 }
 
 fn delivery(config: &Config) -> Result<Delivery, Outcome> {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate_adapters::http_client::{client, client_trusting};
 use quorate_model::outcome::Outcome;
+use quorate_proto::released_texts::ServerRefusal;
 use reqwest::header::{self, HeaderMap, HeaderName};
 use reqwest::{Client, RequestBuilder, Url};
 use serde_json::Value;
@@ -140,9 +141,7 @@ impl Site {
         };
         let repair = match response.status {
             _ if response.is_result() => return Outcome::works("the server accepts the token and answers describe"),
-            401 if response.body.contains("an access token is required") => {
-                "Let the proxy pass the Authorization header."
-            }
+            401 if ServerRefusal::TokenRequired.is_in(&response.body) => "Let the proxy pass the Authorization header.",
             401 | 403 => "quorate auth explain says why the server refuses a token.",
             400 | 431 => "Raise the proxy's limit for request headers, such as large_client_header_buffers in nginx.",
             _ => return response.unexpected(),
@@ -218,14 +217,14 @@ impl Response {
     fn unexpected(&self) -> Outcome {
         let repair = match self.status {
             300..400 => "Set public_url to the final URL. Turn off the proxy's own sign-in for this server.",
-            403 if self.body.contains("host name is not allowed") => {
+            403 if ServerRefusal::HostNotAllowed.is_in(&self.body) => {
                 "Let the proxy pass the client's Host header, or add the name that it sends to allowed_hosts."
             }
             403 => "Check the access rules of the proxy or the firewall.",
             404 | 405 => {
                 "Route this host to the server's listen port. If public_url has a path, the proxy must strip it."
             }
-            503 if self.body.starts_with("not ready") => {
+            503 if ServerRefusal::NotReady.is_in(&self.body) => {
                 "The server is starting. quorate ready shows what it waits for."
             }
             502..=504 => "Start the server, and check that the proxy connects to its listen address.",

@@ -14,6 +14,7 @@ use quorate_model::admin::{Applied, BindingsQuery};
 use quorate_model::bindings::{sentences, thresholds};
 use quorate_proto::bindings::Bindings;
 use quorate_proto::condition::Relation;
+use quorate_proto::released_texts::next_times;
 use quorate_service::operations::PresentBindings;
 use quorate_statemachine::catalog::read::VersionRow;
 use serde_json::json;
@@ -266,7 +267,7 @@ impl Preview {
     fn new(before: &[String], after: &[String], applied: &Applied, answers: Vec<(String, String)>) -> Self {
         let only =
             |these: &[String], others: &[String]| these.iter().filter(|line| !others.contains(line)).cloned().collect();
-        let times = applied.times.iter().filter_map(|line| Some(line[line.find("Next: ")?..].to_owned()));
+        let times = applied.times.iter().filter_map(|line| next_times(line).map(str::to_owned));
         let reasons =
             applied.weaker.iter().filter(|line| !applied.consequences.iter().any(|told| told.contains(*line)));
         let notes = reasons.chain(&applied.consequences).chain(&applied.warnings).map(|line| without_place(line));

@@ -1,7 +1,7 @@
 //! What an approver sees of a work item: its text, or the answer behind its page. She knows nothing else about the calls.
 
 use quorate_model::view::Actions;
-use quorate_statemachine::shard::actions::plan::HEADING;
+use quorate_proto::released_texts::HEADING;
 use serde_json::{Deserializer, Value};
 
 #[derive(Clone, Debug, Default)]

@@ -3,6 +3,7 @@
 use agentprocess::time::Timestamp;
 use quorate_proto::bindings::InstallRules;
 use quorate_proto::catalog::{CatalogReply, SetBindings};
+use quorate_proto::released_texts::ONLY_PROPOSES;
 use quorate_proto::{ClientInfo, Code, Refusal, codec};
 
 use super::process::ProcessCommand;
@@ -97,7 +98,7 @@ pub(in crate::catalog) fn propose(
     }
     let proposal = Proposal { set: SetBindings { import: None, ..wanted.clone() }, is_owner, at };
     store.put(Key::Proposal(org, process).encode(), codec::encode(&proposal));
-    let changes = [format!("{} {id}", Proposal::IN_AUDIT_LOG)].into_iter().chain(wanted.changes.clone()).collect();
+    let changes = [format!("{ONLY_PROPOSES} {id}")].into_iter().chain(wanted.changes.clone()).collect();
     ProcessCommand { store, at, org, process, by, client }.add_audit_row(AuditAction::Bound { changes })?;
     Ok(Ok(CatalogReply::Done))
 }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::time::Timestamp;
 use quorate_proto::catalog::{CatalogReply, Node, NodeCommand};
+use quorate_proto::released_texts::ADD_AGAIN_ADVICE;
 use quorate_proto::{Code, Refusal, codec};
 
 use crate::catalog::apply::CommandResult;
@@ -312,7 +313,5 @@ fn conflict(message: impl Into<String>) -> Refusal {
 }
 
 fn was_removed(node: u64) -> Refusal {
-    let message =
-        format!("Node {node} was removed from the cluster. To add it again, start it with an empty data folder.");
-    Refusal::new(Code::Conflict, message)
+    Refusal::new(Code::Conflict, format!("Node {node} was removed from the cluster. {ADD_AGAIN_ADVICE}"))
 }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::{StepIndex, StepKind};
 use quorate_proto::codec;
+use quorate_proto::released_texts::{HEADING, QUESTION_HEADING, TOO_LONG};
 use quorate_proto::tools::ToolCall;
 use serde::{Deserialize, Serialize};
 
@@ -20,10 +21,6 @@ use crate::store::Fatal;
 
 /// Of the arguments of all proposals in a run, also those that were withdrawn or repeated.
 pub(crate) const BYTES_MAX: u64 = 4 << 20;
-/// What a work item allows follows these words in its text.
-pub const HEADING: &str = "\n\nApproving does this:";
-/// The same for a question about calls.
-pub const QUESTION_HEADING: &str = "\n\nThis is about these calls:";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
@@ -206,6 +203,6 @@ pub(crate) fn text_of_item(facts: Facts<'_>, step: StepIndex, item: u32) -> Resu
         return Ok(String::new());
     };
     let Some(shown) = Plan::of(facts)?.shown(facts.journal, item)? else { return Ok(String::new()) };
-    let too_long = || format!("{heading} more than fits here. Decide on the page of this work item.");
+    let too_long = || format!("{heading}{TOO_LONG} Decide on the page of this work item.");
     Ok(shown.text.unwrap_or_else(too_long))
 }

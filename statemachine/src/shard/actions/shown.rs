@@ -10,10 +10,11 @@ use quorate_proto::FeatureLevels;
 use quorate_proto::controls::{Gates, Need};
 use quorate_proto::money::{AmountRule, Money};
 use quorate_proto::question::Question;
+use quorate_proto::released_texts::{ACTION, GETS_RECEIPT, HEADING, MAY_CALL, MORE_CALLS, NO_ACTION, QUESTION_HEADING};
 use quorate_proto::tools::{Approved, ToolRule, ToolRules};
 
 use super::context::Context;
-use super::plan::{Action, HEADING, Plan, QUESTION_HEADING};
+use super::plan::{Action, Plan};
 use super::secrets;
 use super::state::{self, State};
 use crate::gates::following;
@@ -252,13 +253,13 @@ fn text(
         let secret = secrets::pointers(rule.and_then(ToolRule::action), definition.as_ref(), &arguments);
         secrets::mask(&mut arguments, &secret);
         let money = rule.and_then(|rule| rule.action()?.amount.as_ref()).map(|amount| money_note(amount, &arguments));
-        _ = write!(text, "\nAction {number}: {} {arguments}{}{note}", call.tool, money.unwrap_or_default());
+        _ = write!(text, "\n{ACTION} {number}: {} {arguments}{}{note}", call.tool, money.unwrap_or_default());
         if text.len() > TEXT_BYTES_MAX {
             return Ok(None);
         }
     }
     if shown.actions.is_empty() && shown.rules.actions().next().is_some() {
-        text.push_str("\nNo action is proposed.");
+        _ = write!(text, "\n{NO_ACTION}");
     }
     for tool in unseen_tools {
         _ = write!(text, "\nLater calls of {tool} that pass its threshold are made without another approval.");
@@ -266,11 +267,11 @@ fn text(
     for bound in bound_calls(&shown.rules) {
         let values = Value::from(bound.values(facts)?);
         let line = match bound.tool {
-            None => format!("\n{} gets a receipt for {values}.", bound.step),
-            Some((tool, rule)) => format!("\n{} may call {tool}{}", bound.step, limits(rule, &values)),
+            None => format!("\n{} {GETS_RECEIPT} {values}.", bound.step),
+            Some((tool, rule)) => format!("\n{} {MAY_CALL} {tool}{}", bound.step, limits(rule, &values)),
         };
         if text.len() + line.len() > TEXT_BYTES_MAX {
-            text.push_str("\nIt allows more calls than fit here. The page of this work item shows them.");
+            _ = write!(text, "\n{MORE_CALLS} The page of this work item shows them.");
             break;
         }
         text.push_str(&line);

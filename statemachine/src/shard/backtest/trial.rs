@@ -201,9 +201,7 @@ impl<'a> Trial<'a> {
             u64::MAX,
         ) {
             Ok(_) => Ok(None),
-            Err(CommandError::NotAccepted { issues, .. }) => {
-                Ok(Some(NotAccepted { is_by_gate: issues.iter().any(|issue| gates::is_route_issue(issue)), issues }))
-            }
+            Err(CommandError::NotAccepted { issues, is_by_gate, .. }) => Ok(Some(NotAccepted { issues, is_by_gate })),
             Err(CommandError::Refused(refusal) | CommandError::Recorded { refusal, .. }) => Err(Fatal(refusal.message)),
             Err(CommandError::Unprepared(_)) => Err(Fatal("a backtest makes no call".to_owned())),
             Err(CommandError::Fatal(fatal)) => Err(fatal),

@@ -3,7 +3,8 @@
 //! Both are reassignments. The item remembers its group: the member cannot pass it on, and decides only while being a member.
 
 use quorate_proto::question::Answer;
-use quorate_proto::{Assigned, Reply, TAKEN_REASON, WorkItemId};
+use quorate_proto::released_texts::TAKEN_REASON;
+use quorate_proto::{Assigned, Reply, WorkItemId};
 
 use super::{Call, CommandResult};
 use crate::shard::people::assignee::is_assignee;

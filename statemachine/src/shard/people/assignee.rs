@@ -2,7 +2,8 @@
 //! the requester, and for a member who has taken an item.
 
 use agentprocess::StepIndex;
-use quorate_proto::{Assigned, Caller, CallerKind, FeatureLevels, TAKEN_REASON};
+use quorate_proto::released_texts::TAKEN_REASON;
+use quorate_proto::{Assigned, Caller, CallerKind, FeatureLevels};
 
 use super::marks;
 use crate::shard::rules;

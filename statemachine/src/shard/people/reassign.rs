@@ -2,7 +2,8 @@
 
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
-use quorate_proto::{Assigned, FeatureLevels, RELEASED_REASON, WorkKey, share_name};
+use quorate_proto::released_texts::RELEASED_REASON;
+use quorate_proto::{Assigned, FeatureLevels, WorkKey, share_name};
 
 use super::four_eyes::{Excluded, approval_of, requester};
 use super::marks::{self, Marks};

@@ -10,6 +10,7 @@
 
 use quorate_proto::limits::AllowedBy;
 use quorate_proto::question::{Answer, QuestionKind};
+use quorate_proto::released_texts::NOT_ASSIGNEE;
 use quorate_proto::{Code, Refusal};
 
 use self::Check::{
@@ -243,7 +244,7 @@ impl Denial {
             Self::NotManager => {
                 format!("Only an owner of the process or an operator {}. Ask one of them.", act(answer))
             }
-            Self::NotAssignee => "Only the people this work item is assigned to decide it, never an agent.".to_owned(),
+            Self::NotAssignee => format!("Only the people this work item {NOT_ASSIGNEE}, never an agent."),
             Self::LeftGroup(group) => {
                 format!("You took this work item from {group}, and are no longer a member. Release it.")
             }

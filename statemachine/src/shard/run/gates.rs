@@ -229,12 +229,6 @@ pub(crate) fn check_route(
     Ok(had_way.then(|| format!("output: no route is allowed, since {why} The run has passed that approval by. If the output is right, escalate the step or end the run")))
 }
 
-/// Whether [`check_route`] has written this issue.
-pub(crate) fn is_route_issue(issue: &str) -> bool {
-    issue.starts_with("output: no route is allowed")
-        || (issue.starts_with("next: ") && issue.contains(" is not allowed, since "))
-}
-
 /// Why a new run could never meet its gates.
 pub(crate) fn check_start(change: &Change) -> Result<Option<String>, Fatal> {
     let gates = change.gates()?;

@@ -3,6 +3,7 @@
 
 use agentprocess::{Process, StepIndex, StepKind};
 use quorate_proto::bindings::Access;
+use quorate_proto::released_texts::STEP_CHANGED;
 use quorate_proto::{Caller, Code, Refusal, RunId};
 
 use crate::rights::{self, Denied};
@@ -119,5 +120,5 @@ pub(crate) fn is_ready_since(journal: &Journal, head: &Head, position: u32, seen
 
 /// The step became ready after the proposer read it. A proposer that still waits reads it again.
 pub fn outdated() -> Refusal {
-    Refusal::new(Code::Retry, "The step has just changed. Send the same call with the same requestId again.")
+    Refusal::new(Code::Retry, STEP_CHANGED)
 }

@@ -3,6 +3,7 @@
 //! The index of ready steps has their process, but neither their id nor their mode. So a search may have to pass over other steps. A
 //! read does that for many pages, and tells the write where to start, which then needs only a few.
 
+use quorate_proto::released_texts::NO_WORK;
 use quorate_proto::take::{OldestStep, StepFilter};
 use quorate_proto::{Caller, Refusal, WorkKey};
 
@@ -21,7 +22,7 @@ const PAGE_STEPS_MAX: usize = 512;
 
 /// The refusal of a take without a step. It fences this attempt, so that a late proposal of it takes nothing. The id stays free.
 pub fn no_work() -> Refusal {
-    refuse::conflict("no_work", "No step is ready.")
+    refuse::conflict("no_work", NO_WORK)
 }
 
 pub fn find(

@@ -50,12 +50,14 @@ pub fn accept(
     work.output.validate("output", submission.output.as_ref().unwrap_or(&nothing), &mut issues);
     check_evidence(work, submission.evidence.as_deref().unwrap_or_default(), &mut issues);
     let target = chosen_target(change.process(), work, submission, &mut issues);
+    let mut is_by_gate = false;
     // Invalid output would count as missing, and so suggest another route.
     if let Some(target) = target.filter(|_| issues.is_empty())
         && let Some(issue) =
             gates::check_route(change, (step, work), submission.output.as_ref().unwrap_or(&nothing), target)?
     {
         issues.add(issue);
+        is_by_gate = true;
     }
     if !is_person {
         for issue in required::issues(change, step)? {
@@ -72,7 +74,7 @@ pub fn accept(
     }
     if !issues.is_empty() {
         let (run, step) = (change.head.run, position(step)?);
-        return Err(CommandError::NotAccepted { run, step, issues: issues.into_vec() });
+        return Err(CommandError::NotAccepted { run, step, issues: issues.into_vec(), is_by_gate });
     }
     let target = target.ok_or_else(|| Fatal("accepted work without a next step".to_owned()))?;
     Ok((completed, target))

@@ -11,6 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::{claims, config, jwk, raw, sign};
+use crate::auth::TokenFault;
 use crate::auth::{AuthError, Authenticator};
 
 /// Answers each connection with `answer`, which gets the number of the request. Returns the URL.
@@ -152,18 +153,18 @@ async fn a_token_cannot_choose_its_key() {
         (
             "own key URL",
             with_header(json!({ "alg": "EdDSA", "kid": "k1", "jku": own_keys }), signature),
-            "bad signature",
+            TokenFault::BadSignature,
         ),
         (
             "own certificate URL",
             with_header(json!({ "alg": "EdDSA", "kid": "k1", "x5u": own_keys }), signature),
-            "bad signature",
+            TokenFault::BadSignature,
         ),
-        ("key id as URL", with_header(json!({ "alg": "EdDSA", "kid": own_keys }), signature), "unknown key"),
-        ("a signature of zeros", with_header(json!({ "alg": "ES256", "kid": "ec" }), &zeros), "bad signature"),
-        ("an empty signature", with_header(json!({ "alg": "ES256", "kid": "ec" }), ""), "bad signature"),
-        ("no algorithm", with_header(json!({ "kid": "k1" }), ""), "malformed"),
-        ("key id as a number", with_header(json!({ "alg": "EdDSA", "kid": 1 }), signature), "malformed"),
+        ("key id as URL", with_header(json!({ "alg": "EdDSA", "kid": own_keys }), signature), TokenFault::UnknownKey),
+        ("a signature of zeros", with_header(json!({ "alg": "ES256", "kid": "ec" }), &zeros), TokenFault::BadSignature),
+        ("an empty signature", with_header(json!({ "alg": "ES256", "kid": "ec" }), ""), TokenFault::BadSignature),
+        ("no algorithm", with_header(json!({ "kid": "k1" }), ""), TokenFault::Malformed),
+        ("key id as a number", with_header(json!({ "alg": "EdDSA", "kid": 1 }), signature), TokenFault::Malformed),
     ] {
         assert_eq!(server.authenticate(&token).await, Err(AuthError::Invalid(reason)), "{what}");
     }

@@ -10,6 +10,7 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 
 use super::{AUDIENCE, ISSUER, claims, config, now, settings, sign};
+use crate::auth::TokenFault;
 use crate::auth::{AuthError, Authenticator};
 
 /// This variable always exists. Its value has characters that must be encoded.
@@ -84,15 +85,15 @@ async fn an_opaque_token_is_checked_with_its_issuer() {
 #[tokio::test]
 async fn refused_tokens_are_remembered_for_a_moment() {
     for (what, answer, error) in [
-        ("revoked", json!({ "active": false }), AuthError::Invalid("not active")),
-        ("revoked, with claims", active(&json!({ "active": false })), AuthError::Invalid("not active")),
-        ("expired", active(&json!({ "exp": now() - 100 })), AuthError::Invalid("expired")),
-        ("wrong audience", active(&json!({ "aud": "other" })), AuthError::Invalid("wrong audience")),
-        ("no audience", active(&json!({ "aud": null })), AuthError::Invalid("wrong audience")),
+        ("revoked", json!({ "active": false }), AuthError::Invalid(TokenFault::NotActive)),
+        ("revoked, with claims", active(&json!({ "active": false })), AuthError::Invalid(TokenFault::NotActive)),
+        ("expired", active(&json!({ "exp": now() - 100 })), AuthError::Invalid(TokenFault::Expired)),
+        ("wrong audience", active(&json!({ "aud": "other" })), AuthError::Invalid(TokenFault::WrongAudience)),
+        ("no audience", active(&json!({ "aud": null })), AuthError::Invalid(TokenFault::WrongAudience)),
         (
             "another issuer",
             active(&json!({ "iss": "https://other.example.com" })),
-            AuthError::Invalid("unknown issuer"),
+            AuthError::Invalid(TokenFault::UnknownIssuer),
         ),
         ("no rule", active(&json!({ "kind": "robot" })), AuthError::NoIdentity),
     ] {
@@ -141,9 +142,9 @@ async fn a_token_is_only_sent_to_its_own_issuer() {
     let server = Authenticator::new(&serde_json::from_value(both.clone()).unwrap()).unwrap();
     server.authenticate(&sign(&claims(), 1, Some("k1"))).await.unwrap();
     let foreign = sign(&claims(), 2, Some("k1"));
-    assert_eq!(server.authenticate(&foreign).await, Err(AuthError::Invalid("bad signature")));
+    assert_eq!(server.authenticate(&foreign).await, Err(AuthError::Invalid(TokenFault::BadSignature)));
     let unknown = sign(&super::claims_with(&json!({ "iss": "https://unknown.example.com" })), 1, None);
-    assert_eq!(server.authenticate(&unknown).await, Err(AuthError::Invalid("unknown issuer")));
+    assert_eq!(server.authenticate(&unknown).await, Err(AuthError::Invalid(TokenFault::UnknownIssuer)));
     assert_eq!(provider.requests(), 0);
     let signed = sign(&super::claims_with(&json!({ "iss": "https://opaque.example.com" })), 3, None);
     server.authenticate(&signed).await.expect("its issuer was asked");

@@ -6,6 +6,7 @@ use jsonwebtoken::Algorithm;
 use serde_json::{Value, json};
 
 use super::{claims, claims_with, config, jwk, now, sign};
+use crate::auth::TokenFault;
 use crate::auth::{AuthError, Authenticator};
 
 #[test]
@@ -91,14 +92,18 @@ async fn new_keys_are_fetched_and_invented_key_ids_are_not() {
     *endpoint.answer.lock().unwrap() = Some(json!({ "keys": [jwk(2, "k2")] }));
     for number in 0..20 {
         let refused = server.authenticate(&token(1, &format!("made-up-{number}"), "a")).await;
-        assert_eq!(refused, Err(AuthError::Invalid("unknown key")));
+        assert_eq!(refused, Err(AuthError::Invalid(TokenFault::UnknownKey)));
     }
     assert_eq!(endpoint.requests(), 1, "no second fetch within the minimum interval");
 
     advance(Duration::from_secs(11)).await;
     server.authenticate(&token(2, "k2", "a")).await.expect("the new key");
     assert_eq!(endpoint.requests(), 2);
-    assert_eq!(server.authenticate(&token(1, "k1", "c")).await, Err(AuthError::Invalid("unknown key")), "revoked");
+    assert_eq!(
+        server.authenticate(&token(1, "k1", "c")).await,
+        Err(AuthError::Invalid(TokenFault::UnknownKey)),
+        "revoked"
+    );
 }
 
 #[tokio::test]

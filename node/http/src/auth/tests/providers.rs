@@ -4,6 +4,7 @@ use quorate_proto::{Caller, CallerKind};
 use serde_json::{Value, json};
 
 use super::{jwk, now, sign};
+use crate::auth::TokenFault;
 use crate::auth::{AuthError, Authenticator};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/operators/identity-providers.md");
@@ -75,7 +76,7 @@ async fn keycloak() {
     check(&server, &person, &agent, ("f:1:mira", "screening-agent")).await;
     check_assistant(&server, &person, json!({ "azp": "assistant" })).await;
     let default = caller(&server, &person, json!({ "aud": "account" })).await;
-    assert_eq!(default, Err(AuthError::Invalid("wrong audience")));
+    assert_eq!(default, Err(AuthError::Invalid(TokenFault::WrongAudience)));
     let service_account = json!({ "azp": "quorate-cli", "client_id": "quorate-cli" });
     assert_eq!(caller(&server, &agent, service_account).await, Err(AuthError::NoIdentity), "nobody is present");
     let unverified = caller(&server, &person, json!({ "email_verified": false })).await.unwrap();
@@ -109,7 +110,7 @@ async fn entra_id() {
                           "_claim_sources": { "src1": { "endpoint": "https://graph.example.com/getMemberObjects" } } });
     assert_eq!(caller(&server, &person, overage).await, Err(AuthError::GroupOverage));
     let version_1 = json!({ "iss": format!("https://sts.windows.net/{TENANT}/"), "ver": "1.0" });
-    assert_eq!(caller(&server, &person, version_1).await, Err(AuthError::Invalid("unknown issuer")));
+    assert_eq!(caller(&server, &person, version_1).await, Err(AuthError::Invalid(TokenFault::UnknownIssuer)));
 }
 
 #[tokio::test]
@@ -168,5 +169,5 @@ async fn kubernetes() {
     let other = json!({ "kubernetes.io": { "namespace": "default", "serviceaccount": { "name": "screener" } } });
     assert_eq!(caller(&server, &token, other).await, Err(AuthError::NoIdentity));
     let for_api_server = json!({ "aud": ["https://kubernetes.default.svc.cluster.local"] });
-    assert_eq!(caller(&server, &token, for_api_server).await, Err(AuthError::Invalid("wrong audience")));
+    assert_eq!(caller(&server, &token, for_api_server).await, Err(AuthError::Invalid(TokenFault::WrongAudience)));
 }

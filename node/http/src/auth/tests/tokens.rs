@@ -8,6 +8,7 @@ use quorate_proto::CallerKind;
 use serde_json::{Value, json};
 
 use super::{AUDIENCE, ISSUER, authenticator, claims, claims_with, config, jwk, now, raw, sign};
+use crate::auth::TokenFault;
 use crate::auth::config::AuthConfig;
 use crate::auth::dev::{DevIdentity, DevIssuer, DevToken};
 use crate::auth::{AuthError, Authenticator};
@@ -79,7 +80,9 @@ async fn invalid_tokens_are_refused() {
     ] {
         let refused = server.authenticate(&token).await.unwrap_err();
         match refused {
-            AuthError::Invalid(actual) => assert!(actual == reason || what.contains("critical"), "{what}: {actual}"),
+            AuthError::Invalid(actual) => {
+                assert!(actual.as_str() == reason || what.contains("critical"), "{what}: {actual}")
+            }
             AuthError::NoIdentity
             | AuthError::GroupOverage
             | AuthError::Machine
@@ -99,7 +102,7 @@ async fn a_cached_token_expires() {
     let token = sign(&claims_with(&json!({ "exp": now() + 1 })), 1, Some("k1"));
     server.authenticate(&token).await.unwrap();
     tokio::time::sleep(Duration::from_millis(2100)).await;
-    assert_eq!(server.authenticate(&token).await, Err(AuthError::Invalid("expired")));
+    assert_eq!(server.authenticate(&token).await, Err(AuthError::Invalid(TokenFault::Expired)));
 }
 
 #[tokio::test]
@@ -126,6 +129,6 @@ async fn a_server_accepts_only_its_own_development_issuer() {
         1,
         Some("dev"),
     );
-    assert_eq!(server.authenticate(&foreign).await, Err(AuthError::Invalid("bad signature")));
+    assert_eq!(server.authenticate(&foreign).await, Err(AuthError::Invalid(TokenFault::BadSignature)));
     std::fs::remove_dir_all(dir).unwrap();
 }

@@ -3,6 +3,7 @@
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use quorate_model::admin::{ErrorBody, ErrorDetails};
+use quorate_proto::released_texts::ArgumentIssue;
 use quorate_proto::{Code, Refusal};
 use quorate_service::api::envelope::invalid;
 
@@ -53,7 +54,7 @@ impl Failure {
 impl From<Refusal> for Failure {
     fn from(Refusal { code, message, issues }: Refusal) -> Self {
         let with_place = |issue: String| {
-            if issue == "inputs.inputs: not declared" {
+            if issue.strip_prefix("inputs.inputs: ").map(ArgumentIssue::read) == Some(ArgumentIssue::NotDeclared) {
                 return format!(r#"{issue}; send the inputs without a wrapper, such as {{"amount": 12}}"#);
             }
             let placed = PLACES.iter().find_map(|(name, place)| Some(format!("{place}{}", issue.strip_prefix(name)?)));

@@ -6,8 +6,8 @@ mod tool_calls;
 use std::collections::BTreeMap;
 
 use agentprocess::time::Timestamp;
+use quorate_proto::released_texts::{RELEASED_REASON, TAKEN_REASON};
 use quorate_proto::views::{Assignee, Escalated, SentEvent};
-use quorate_proto::{RELEASED_REASON, TAKEN_REASON};
 use quorate_statemachine::shard::questions::released::notes;
 
 use self::amendments::is_amendment;

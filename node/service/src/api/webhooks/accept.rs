@@ -25,7 +25,6 @@ use crate::api::{Api, ToolId, tools};
 
 /// After this time, no further element of a list begins.
 const LIST_TIME_LIMIT: Duration = Duration::from_mins(1);
-const RETIRED: &str = "The process is retired, or not published yet.";
 
 /// What became of a delivery.
 pub(super) struct Outcome {
@@ -78,6 +77,7 @@ impl Api {
 
     async fn deliver_once(&self, verified: &Verified, id: Option<&str>, wish: Wish) -> Result<Accepted, Refusal> {
         let WebhookId { org, process, name } = &verified.request.webhook;
+        let mut ignores_conflict = verified.binding.options.ignores_conflicts;
         let delivery = format!("{process}/{name}/{}", id.unwrap_or_default());
         let request = request_id(&delivery);
         let refusal = match wish {
@@ -88,7 +88,10 @@ impl Api {
             Wish::Act(_) if self.was_test_of_earlier_release(org, &delivery).await? => return Ok(Accepted::Repeated),
             Wish::Act(content) => match self.deliver(verified, &content, &request).await {
                 Ok(accepted) => return Ok(accepted),
-                Err(refusal) => for_sender(refusal, &verified.binding.action, content.absent),
+                Err(refusal) => {
+                    ignores_conflict &= !is_retired(refusal.code, &verified.binding.action);
+                    for_sender(refusal, &verified.binding.action, content.absent)
+                }
             },
             Wish::Invalid(refusal) => refusal,
         };
@@ -96,7 +99,7 @@ impl Api {
         if refusal.code != Code::Retry && id.is_some() && self.has_taken_effect(org, request).await? {
             return Ok(Accepted::Repeated);
         }
-        if verified.binding.options.ignores_conflicts && refusal.code == Code::Conflict && refusal.message != RETIRED {
+        if ignores_conflict && refusal.code == Code::Conflict {
             return Ok(Accepted::Ignored(refusal.message));
         }
         Err(refusal)
@@ -205,6 +208,11 @@ fn of_list(outcomes: impl Iterator<Item = Result<Accepted, Refusal>>) -> Result<
     code.map_or(Ok(Accepted::Several(accepted)), |code| Err(Refusal::new(code, message).with_issues(issues)))
 }
 
+/// Whether the refusal of a tool means that the process starts no runs.
+fn is_retired(code: Code, action: &InboundAction) -> bool {
+    matches!((code, action), (Code::NotFound | Code::Forbidden, InboundAction::Start))
+}
+
 /// Puts the refusal of a tool into words for a sender. They name no run, because the latest deliveries outlive runs.
 fn for_sender(mut refusal: Refusal, action: &InboundAction, absent: Vec<String>) -> Refusal {
     let conflict = match (refusal.code, action) {
@@ -217,8 +225,8 @@ fn for_sender(mut refusal: Refusal, action: &InboundAction, absent: Vec<String>)
             let message = "The fields do not fit the process. Correct the body or the bindings.";
             return Refusal::new(Code::Invalid, message).with_issues(refusal.issues);
         }
-        (Code::Conflict | Code::Stale, InboundAction::Start) => "An open run has the same key. It must end first.",
-        (Code::NotFound | Code::Forbidden, InboundAction::Start) => RETIRED,
+        (code, _) if is_retired(code, action) => "The process is retired, or not published yet.",
+        (_, InboundAction::Start) => "An open run has the same key. It must end first.",
         (_, InboundAction::EventByKey { .. }) => "No open run of this process has this key.",
         (_, InboundAction::EventByRun { .. }) => "No open run of this process has this id.",
     };

@@ -9,7 +9,8 @@ use futures_util::future::join_all;
 use quorate_env::object_storage::error_text;
 use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::FeatureLevels;
-use quorate_raft::blocker::{REPLACED, Waiting};
+use quorate_proto::released_texts::NodeProblem;
+use quorate_raft::blocker::Waiting;
 use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::Replacement;
 use tokio::time::{Instant, timeout};
@@ -114,7 +115,8 @@ impl Stores {
         });
         if self.groups.feature_level() < FeatureLevels::STORES {
             let reports = self.groups.statuses([]).await.into_iter().filter_map(|(_, report)| report.ok());
-            let problem = reports.flat_map(|report| report.problems.blocking).find(|why| why.ends_with(REPLACED));
+            let problem =
+                reports.flat_map(|report| report.problems.blocking).find(|why| NodeProblem::Replaced.is_in(why));
             replacement = problem.map(|problem| Replacement { successor: None, problem });
         }
         self.note(|findings| {
