@@ -7,10 +7,9 @@ use quorate_proto::calendar::{Calendar, CalendarUnit};
 use quorate_proto::condition::{Comparison, Condition};
 use quorate_proto::figures::{Days, bucket, bucket_ms};
 use quorate_proto::money::AmountRule;
+use quorate_proto::released_texts::{HEADING, QUESTION_HEADING, without_allowed};
 use quorate_proto::spelling::{grouped, joined};
-use quorate_proto::{
-    Caller, CallerKind, ClientInfo, Entry, FeatureLevels, Grant, InvalidId, RunId, ShardedId, WorkItemId, codec,
-};
+use quorate_proto::{Caller, CallerKind, Entry, FeatureLevels, Grant, InvalidId, RunId, ShardedId, WorkItemId, codec};
 
 fn json(text: &str) -> Value {
     agentprocess::json::parse(text.as_bytes(), 9).unwrap()
@@ -76,19 +75,12 @@ fn grants_and_groups_stay_apart() {
         Grant::Held,
         Grant::Blind,
     ] {
-        let mut caller = Caller {
-            org: "demo".to_owned(),
-            kind: CallerKind::Agent,
-            id: "a".to_owned(),
-            person: None,
-            groups: groups.map(str::to_owned).into(),
-            operator: false,
-            processes: None,
-            client: ClientInfo::default(),
-        };
+        let mut caller =
+            Caller { groups: groups.map(str::to_owned).into(), ..Caller::new("demo", CallerKind::Agent, "a") };
         caller.grant(grant);
         assert_eq!(caller.grants().collect::<Vec<_>>(), [grant]);
-        assert!(caller.user_groups().eq(groups));
+        assert!(caller.groups.iter().eq(groups));
+        assert_eq!(codec::decode(&codec::encode(&caller)), Ok(caller));
     }
 }
 
@@ -207,4 +199,18 @@ fn periods_of_the_calendar_have_the_local_date() {
         ["2028-12-31", "the week of 2028-12-25", "2028-12", "2028-Q4", "2028"]
     );
     assert_eq!(periods("2028-12-31T15:00:00Z"), ["2029-01-01", "the week of 2029-01-01", "2029-01", "2029-Q1", "2029"]);
+}
+
+#[test]
+fn a_text_loses_only_what_the_server_has_added() {
+    let author = format!("Pay?{HEADING}\n- It pays.");
+    for added in [
+        "\nAction 1: bank/pay {\"to\":\"\\n\\nApproving does this:\"}\npay gets a receipt for {}.",
+        "\nNo action is proposed.\npay may call bank/pay once with {}.",
+        " more than fits here. Decide on the page of this work item.",
+    ] {
+        assert_eq!(without_allowed(&format!("{author}{HEADING}{added}")), author);
+        assert_eq!(without_allowed(&format!("{author}{QUESTION_HEADING}{added}")), author);
+    }
+    assert_eq!(without_allowed(&author), author);
 }

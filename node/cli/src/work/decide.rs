@@ -11,6 +11,7 @@ use quorate_model::admin::{MadeByHandRequest, SkipActionRequest};
 use quorate_model::sentence::{AWAITS_SECOND_PERSON, after_without_process};
 use quorate_model::view::{Record, RunView, WorkItem};
 use quorate_proto::question::{Answer, Offer};
+use quorate_proto::released_texts::ServerRefusal;
 use reqwest::Method;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
@@ -268,7 +269,7 @@ impl Decide {
         if self.next == candidate.next {
             self.reason = self.reason.take().or_else(|| candidate.reason.clone());
         }
-        candidate.output.clone()
+        candidate.output()
     }
 
     /// The tool never sees these without `completed`, so it could not refuse them.
@@ -352,7 +353,7 @@ impl Decide {
             item.set("kind", kind).set("ref", reference);
             Value::from(item)
         };
-        let kept = candidate.into_iter().flat_map(|candidate| &candidate.evidence);
+        let kept = candidate.into_iter().flat_map(Record::evidence);
         let mut evidence: Vec<_> = kept.map(|kept| item(&kept.kind, &kept.reference)).collect();
         evidence.extend(self.links.iter().map(|link| item("link", link)));
         for file in &self.files {
@@ -364,7 +365,7 @@ impl Decide {
 
 /// The server's refusal of somebody who is not the assignee names neither.
 async fn with_caller_and_assignee(error: anyhow::Error, mcp: &Mcp, item: &WorkItem) -> anyhow::Error {
-    let Some(assignee) = item.assignee().filter(|_| error.to_string().contains("is assigned to decide it")) else {
+    let Some(assignee) = item.assignee().filter(|_| ServerRefusal::NotAssignee.is_in(&error.to_string())) else {
         return error;
     };
     let caller = mcp.token.text(&mcp.http).await.ok().and_then(|token| name_in_token(&token));
