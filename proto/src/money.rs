@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use agentprocess::json::{Object, Value};
+use quorate_views::objection::MoneyText;
 use serde::{Deserialize, Serialize};
 
 use crate::amount::{Amount, minor_digits};
@@ -61,6 +62,9 @@ pub enum Doubt {
 }
 
 impl AmountRule {
+    /// The key of the pointer in its JSON.
+    pub const AT: &str = "at";
+
     /// The pointers to the amounts of a call, without `*`. That of a missing or empty list keeps it.
     pub fn places(&self, arguments: &Value) -> Vec<String> {
         self.checked_places(arguments).unwrap_or_else(|_| vec![self.at.clone()])
@@ -168,7 +172,7 @@ impl AmountRule {
     /// As in the bindings and in signed records.
     pub fn to_json(&self) -> Object {
         let mut fields = Object::new();
-        fields.set("at", self.at.as_str()).set("currency", self.currency.as_str());
+        fields.set(Self::AT, self.at.as_str()).set("currency", self.currency.as_str());
         if self.minor_units {
             fields.set("minor_units", true);
         }
@@ -190,7 +194,7 @@ impl AmountRule {
         let decimals = fields.get("decimals").and_then(Value::as_object).into_iter().flat_map(Object::iter);
         let decimals = decimals.map(|(code, digits)| Some((code.to_owned(), u32::try_from(digits.as_u64()?).ok()?)));
         Some(Self {
-            at: fields.get("at")?.as_str()?.to_owned(),
+            at: fields.get(Self::AT)?.as_str()?.to_owned(),
             currency: fields.get("currency")?.as_str()?.to_owned(),
             minor_units: flag("minor_units")?,
             decimals: decimals.collect::<Option<_>>()?,
@@ -228,6 +232,16 @@ pub fn by_currency_json(amounts: &ByCurrency) -> Object {
 }
 
 /// Such as `€4,800.00` or `KWD 4,800.000`, for texts whose reader is not known. Journals store it. Nothing is rounded.
+impl Money {
+    pub fn view(&self) -> MoneyText {
+        MoneyText { amount: self.amount.to_number().as_str().to_owned(), currency: self.currency.clone() }
+    }
+
+    pub fn of_view(view: &MoneyText) -> Option<Self> {
+        Some(Self { currency: view.currency.clone(), amount: Amount::of_text(&view.amount)? })
+    }
+}
+
 impl fmt::Display for Money {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let signed = for_people(&Value::Number(self.amount.to_number()));

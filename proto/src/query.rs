@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
+use quorate_views::run::ListedRun;
 use serde::{Deserialize, Serialize};
 
 use crate::actions::ActionsOf;
@@ -362,7 +363,7 @@ pub struct RunListItem {
 impl RunListItem {
     /// Whether the inputs must be read with [`Query::Inputs`].
     pub fn lacks_inputs(&self) -> bool {
-        self.item.get("inputs").is_none()
+        self.item.get(ListedRun::INPUTS).is_none()
     }
 }
 

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use quorate_views::claim::ClaimedStep;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
@@ -154,7 +155,7 @@ impl Answer {
 }
 
 pub fn needs_evidence(step: &Value, kind: &str) -> bool {
-    step["evidence"].as_array().is_some_and(|kinds| kinds.iter().any(|needed| needed == kind))
+    step[ClaimedStep::EVIDENCE].as_array().is_some_and(|kinds| kinds.iter().any(|needed| needed == kind))
 }
 
 /// Numbers keep all their digits: see [`exact`].

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use serde::Deserialize;
+use quorate_views::server::Upload;
 use serde_json::json;
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep};
@@ -103,10 +103,6 @@ impl<'a> Delivery<'a> {
     }
 
     async fn upload(&mut self, file: &File, task: &Task) -> Result<String, Failure> {
-        #[derive(Deserialize)]
-        struct Stored {
-            id: String,
-        }
         if !self.worker.description.offers("upload") {
             return Err(Failure::Undeliverable("files: this server takes no uploads".into()));
         }
@@ -121,8 +117,8 @@ impl<'a> Delivery<'a> {
         });
         let start = Instant::now();
         loop {
-            match self.worker.server.call("upload", &arguments, SLOW_CALL_TIMEOUT).await {
-                Ok(Stored { id }) => return Ok(self.uploads.entry(key).or_insert(id).clone()),
+            match self.worker.server.call_for_field("upload", &arguments, SLOW_CALL_TIMEOUT, Upload::ID).await {
+                Ok(id) => return Ok(self.uploads.entry(key).or_insert(id).clone()),
                 Err(error) if self.lease.waits_for_server(&error, start) => sleep(Duration::from_secs(1)).await,
                 Err(error) => {
                     return Err(Failure::Undeliverable(format!("files: cannot upload {}: {error}", file.name())));

@@ -9,6 +9,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use quorate_views::server::ListAnswer;
+use quorate_views::work_item::AssignedItem;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -25,6 +27,7 @@ use crate::rate::Turn;
 use crate::server::{CALL_TIMEOUT, CallError};
 use crate::step::{self, Report};
 use crate::task::{Claim, ReadyStep};
+use crate::views;
 use crate::worker::Worker;
 
 const WORK: &str = "work://ready";
@@ -277,13 +280,16 @@ impl Dispatcher {
         arguments["limit"] = CANDIDATES.into();
         loop {
             let page: Value = self.worker.server.call("get_work", &arguments, CALL_TIMEOUT).await?;
+            let page: ListAnswer<agentprocess::json::Value> =
+                views::strict(&page).context("invalid result of get_work")?;
+            let items = views::to_value(page.items);
             ensure!(
-                page["items"][0]["workItem"].is_null(),
+                items[0][AssignedItem::WORK_ITEM].is_null(),
                 "the token is a person's; give the worker an agent's token"
             );
-            let mut found = Vec::<ReadyStep>::deserialize(&page["items"]).context("invalid result of get_work")?;
+            let mut found = Vec::<ReadyStep>::deserialize(items).context("invalid result of get_work")?;
             found.retain(|ready| self.wants(ready, novelty));
-            match page["nextCursor"].as_str() {
+            match page.next_cursor {
                 Some(cursor) if found.is_empty() => arguments["cursor"] = cursor.into(),
                 Some(_) | None => return Ok(found),
             }

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use reqwest::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use reqwest::{Response, StatusCode, Url};
-use serde_json::Value;
 use tokio::io::AsyncWriteExt;
 
 use crate::answer::Failure;
@@ -33,17 +32,21 @@ struct Cited {
 }
 
 fn cited(task: &Task) -> Vec<Cited> {
-    let cite = |step: Option<&String>, id: &Value, url: &Value| {
-        Some(Cited { step: step.cloned(), id: id.as_str()?.to_owned(), url: url.as_str()?.to_owned() })
+    let cite = |step: Option<&String>, id: &str, url: &str| {
+        (!id.is_empty() && !url.is_empty()).then(|| Cited {
+            step: step.cloned(),
+            id: id.to_owned(),
+            url: url.to_owned(),
+        })
     };
-    let inputs = task.claim.extensions["inputFiles"].as_object().into_iter().flatten();
-    let mut files: Vec<_> = inputs.filter_map(|(_, file)| cite(None, &file["id"], &file["url"])).collect();
+    let inputs = task.claim.known_extensions.input_files.iter();
+    let mut files: Vec<_> = inputs.filter_map(|(_, file)| cite(None, &file.id, &file.url)).collect();
     // Two inputs can have the same file.
     let mut seen = BTreeSet::new();
     files.retain(|file| seen.insert(file.id.clone()));
     for (step, record) in records(&task.claim.data) {
-        let evidence = record.evidence.iter().filter(|item| item["kind"] == "file");
-        files.extend(evidence.filter_map(|item| cite(Some(&step), &item["ref"], &item["url"])));
+        let evidence = record.evidence.iter().filter(|item| item.is_file());
+        files.extend(evidence.filter_map(|item| cite(Some(&step), &item.reference, item.url.as_deref()?)));
     }
     files
 }

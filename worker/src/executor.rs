@@ -1,5 +1,6 @@
 //! The script, model or workflow that does one claimed step.
 
+use quorate_views::claim::Extensions;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
@@ -29,17 +30,17 @@ impl<'a> Executor<'a> {
         let is_limited = Rules::of(task).exist();
         if let Some(agentd) = &worker.agentd
             && let Some(extensions) = task.claim.extensions.as_object_mut()
-            && let Some(workflow) = extensions.remove("workflow")
+            && let Some(workflow) = extensions.remove(Extensions::WORKFLOW)
         {
             // The workflow then has no service of its own that could need it. Each call gets a new one.
             if is_limited {
-                extensions.remove("receipt");
+                extensions.remove(Extensions::RECEIPT);
             }
             return Some(Self::Agentd(agentd, workflow));
         }
         // It must be in no prompt. Each call gets a new one.
         if let Some(extensions) = task.claim.extensions.as_object_mut().filter(|_| worker.model.is_some()) {
-            extensions.remove("receipt");
+            extensions.remove(Extensions::RECEIPT);
         }
         let model = worker.model.as_ref().map(|model| Self::Model(Box::new(Conversation::new(model))));
         let makes_actions = worker.args.model.mcp_config.is_some() && Rules::of(task).make_actions();

@@ -7,7 +7,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use quorate_views::call_reply::CallReply;
+use quorate_views::claim::{Renewal, TakeAnswer};
+use quorate_views::run::{RunAnswer, Step};
+use quorate_views::work_item::Handoff;
 use serde::Deserialize;
+use serde::de::Error as _;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use tokio::sync::{Mutex, MutexGuard, Notify};
@@ -17,6 +22,7 @@ use crate::log::{log, shorten};
 use crate::server::{CALL_TIMEOUT, CallError, request_id};
 use crate::task::{Claim, Progress, ReadyStep, Task, records};
 use crate::tools::Holder;
+use crate::views::RawFields;
 use crate::worker::Worker;
 
 const LONGEST_RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
@@ -59,18 +65,27 @@ fn completed(task: &Task) -> BTreeMap<String, String> {
     records(&task.claim.data).into_iter().filter_map(|(step, record)| Some((step, record.at?))).collect()
 }
 
-/// The states in a run view.
+/// The states in a [`RunAnswer`]. The data of the run can be large, so they are not parsed.
 #[derive(Deserialize)]
-pub struct RunView {
-    steps: Vec<Value>,
+#[serde(try_from = "RawFields")]
+pub struct RunStates {
+    steps: Vec<Step>,
     /// The step that a submission has taken.
-    #[serde(default)]
     claim: Option<Box<RawValue>>,
 }
 
-impl RunView {
-    pub fn state_of(&self, step: &str) -> Option<&str> {
-        self.steps.iter().find(|state| state["id"] == step)?["state"].as_str()
+impl TryFrom<RawFields> for RunStates {
+    type Error = serde_json::Error;
+
+    fn try_from(answer: RawFields) -> serde_json::Result<Self> {
+        let steps = answer.view(RunAnswer::STEPS).ok_or_else(|| Self::Error::missing_field(RunAnswer::STEPS))?;
+        Ok(Self { steps, claim: answer.or_default(TakeAnswer::CLAIM)? })
+    }
+}
+
+impl RunStates {
+    pub fn state_of(&self, id: &str) -> Option<&str> {
+        self.steps.iter().find(|step| step.id == id)?.state.as_deref()
     }
 
     pub fn taken(&self) -> Option<(ReadyStep, Claim)> {
@@ -82,9 +97,9 @@ impl RunView {
     ///
     /// `None` while parallel branches are open. A ready step may then be an older one that `get_work` leaves out for a pause.
     pub fn next_step(&self) -> Option<&str> {
-        let mut open = self.steps.iter().filter(|step| !step["state"].is_null() && step["state"] != "done");
-        let step = open.next().filter(|step| step["kind"] == "agent" && step["state"] == "ready")?;
-        if open.next().is_some() { None } else { step["id"].as_str() }
+        let mut open = self.steps.iter().filter(|step| step.state.as_ref().is_some_and(|state| state != "done"));
+        let step = open.next().filter(|step| step.kind == "agent" && step.state.as_deref() == Some("ready"))?;
+        open.next().is_none().then_some(&step.id)
     }
 }
 
@@ -93,10 +108,10 @@ impl<'a> Lease<'a> {
     /// finds in its handoff. This removes that marker from the task. The count restarts when a person returns the step.
     pub fn new(worker: &'a Worker, task: &mut Task, requested_at: Instant) -> Self {
         let since = task.returned_at().map(|at| format!(" since {at}")).unwrap_or_default();
-        let note = task.claim.handoff["progress"].as_str().unwrap_or_default().to_owned();
+        let note = task.claim.handoff[Handoff::PROGRESS].as_str().unwrap_or_default().to_owned();
         let (expiries, earlier) = match note.strip_prefix("[claim ").and_then(|rest| rest.split_once(']')) {
             Some((count, earlier)) => {
-                task.claim.handoff["progress"] = earlier.trim_start().into();
+                task.claim.handoff[Handoff::PROGRESS] = earlier.trim_start().into();
                 (count.strip_suffix(&since).and_then(|count| count.parse().ok()).unwrap_or(0), earlier.trim_start())
             }
             None => (0, note.as_str()),
@@ -122,7 +137,7 @@ impl<'a> Lease<'a> {
     }
 
     /// `submit` or `escalate`. The work must not run again, so this outlasts an outage of the server, and the lease too.
-    pub async fn finish(&self, tool: &str, mut arguments: Value) -> Result<RunView, CallError> {
+    pub async fn finish(&self, tool: &str, mut arguments: Value) -> Result<RunStates, CallError> {
         let (start, mut reclaims) = (Instant::now(), 0);
         // An unanswered claim may have taken effect, so its repetition needs the same id.
         let mut claim_id = request_id(&self.ready.run_id);
@@ -156,7 +171,7 @@ impl<'a> Lease<'a> {
     }
 
     /// Keeps the request id while the token is the same. A new token shows that the earlier request had no effect.
-    async fn send(&self, tool: &str, arguments: &mut Value) -> Result<RunView, CallError> {
+    async fn send(&self, tool: &str, arguments: &mut Value) -> Result<RunStates, CallError> {
         let current = self.grant().await?;
         if arguments["token"] != current.token {
             arguments["token"] = current.token.as_str().into();
@@ -176,7 +191,7 @@ impl<'a> Lease<'a> {
         if fits {
             log!("{}: the lease had ended; claimed again to deliver the result", self.ready);
         } else {
-            self.give_back(task.claim.handoff["progress"].as_str().unwrap_or_default(), Duration::ZERO).await?;
+            self.give_back(task.claim.handoff[Handoff::PROGRESS].as_str().unwrap_or_default(), Duration::ZERO).await?;
         }
         Ok(fits)
     }
@@ -273,16 +288,12 @@ impl<'a> Lease<'a> {
     }
 
     async fn finish_renewal(&self, current: &mut Grant, limit: Duration) -> Result<(), CallError> {
-        #[derive(Deserialize)]
-        struct Renewal {
-            token: String,
-        }
         let Some((arguments, requested_at)) = current.renewal.clone() else { return Ok(()) };
-        let result = self.worker.server.call("renew", &arguments, limit).await;
+        let result = self.worker.server.call_for_field("renew", &arguments, limit, Renewal::TOKEN).await;
         if matches!(result, Err(CallError::Refused(_))) {
             current.renewal = None;
         }
-        let Renewal { token } = result?;
+        let token = result?;
         *current = Grant { token, requested_at, renewal: None };
         Ok(())
     }
@@ -295,7 +306,7 @@ impl<'a> Lease<'a> {
         let lost = async {
             loop {
                 changed.notified().await;
-                if let Ok(view) = server.call::<RunView>("get_run", &arguments, CALL_TIMEOUT).await
+                if let Ok(view) = server.call::<RunStates>("get_run", &arguments, CALL_TIMEOUT).await
                     && view.state_of(&ready.step_id) != Some("claimed")
                 {
                     return format!("the step is {}", view.state_of(&ready.step_id).unwrap_or("rewound"));
@@ -336,13 +347,13 @@ impl Holder for Lease<'_> {
                     }
                     // The worker was frozen with its permit. A person may have said since that the call did not happen.
                     Ok(answer)
-                        if answer["key"].is_string()
+                        if answer[CallReply::KEY].is_string()
                             && current.requested_at.elapsed() > self.worker.description.lease() =>
                     {
                         return Err(CallError::Unavailable("the lease ended before the call was made".to_owned()));
                     }
                     Ok(answer) => {
-                        self.has_proposed.fetch_or(answer["proposed"].is_object(), Ordering::Relaxed);
+                        self.has_proposed.fetch_or(answer[CallReply::PROPOSED].is_object(), Ordering::Relaxed);
                         return Ok(answer);
                     }
                     Err(error) => return Err(error),

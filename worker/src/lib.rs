@@ -40,6 +40,7 @@ mod task;
 mod tools;
 mod transport;
 mod verdict;
+mod views;
 mod worker;
 
 use std::pin::Pin;

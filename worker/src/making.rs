@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
+use quorate_views::claim::ClaimedStep;
 
 use crate::answer::{Answer, Failure};
 use crate::child::Children;
 use crate::log::shorten;
 use crate::task::Task;
-use crate::tools::{Caller, Connections};
+use crate::tools::{Caller, Connections, ListedAction};
 
 /// The protocol's limit.
 const SUMMARY_CHARS: usize = 2000;
@@ -44,17 +44,19 @@ pub async fn make_all(caller: &Caller<'_>, children: &Children) -> Result<Option
 /// Whether the step's result has more than a summary.
 pub fn needs_agent(task: &Task) -> bool {
     let step = task.step();
-    let has_output = step["output"].as_object().is_some_and(|fields| !fields.is_empty());
-    has_output || step["evidence"].as_array().is_some_and(|kinds| !kinds.is_empty()) || step["next"].is_array()
+    let has_output = step[ClaimedStep::OUTPUT].as_object().is_some_and(|fields| !fields.is_empty());
+    has_output
+        || step[ClaimedStep::EVIDENCE].as_array().is_some_and(|kinds| !kinds.is_empty())
+        || step[ClaimedStep::NEXT].is_array()
 }
 
 /// `actions` are those of the step, after the last one is finished.
-pub fn answer(task: &Task, actions: &[Value]) -> Answer {
+pub fn answer(task: &Task, actions: &[ListedAction]) -> Answer {
     let mut sentences = Vec::new();
     for (state, verb) in [("done", "Made"), ("skipped", "Skipped")] {
         let mut counts = BTreeMap::<_, u32>::new();
-        for action in actions.iter().filter(|action| action["state"] == state) {
-            *counts.entry(action["tool"].as_str().unwrap_or_default()).or_default() += 1;
+        for action in actions.iter().filter(|action| action.view.state == state) {
+            *counts.entry(&action.view.tool).or_default() += 1;
         }
         let tools: Vec<_> = counts.iter().map(|(tool, count)| format!("{tool} ({count}×)")).collect();
         sentences.extend((!tools.is_empty()).then(|| format!("{verb} {}.", tools.join(", "))));

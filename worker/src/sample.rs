@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use agentprocess::json::DEPTH_MAX;
 use agentprocess::{Document, IssueList};
 use anyhow::{Context, anyhow, bail, ensure};
+use quorate_views::claim::ClaimedStep;
+use quorate_views::work_item::Route;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -21,6 +23,7 @@ use crate::log::log;
 use crate::script::Script;
 use crate::task::{Claim, EarlierFile, Progress, ReadyStep, Task};
 use crate::tools::{Caller, Journal, Toolbox};
+use crate::views;
 use crate::worker::DEFAULT_UPLOAD_BYTES;
 
 /// The input of a script, or the result of `claim`. Each field may be missing.
@@ -95,7 +98,7 @@ fn read(file: &Path) -> anyhow::Result<Task> {
     let ready = ReadyStep {
         // A new id gives a new key, so that a service does not answer from its memory.
         run_id: sample.run_id.unwrap_or_else(|| format!("sample_{}", Uuid::new_v4().simple())),
-        step_id: named(sample.step_id.or_else(|| Some(sample.step["id"].as_str()?.to_owned()))),
+        step_id: named(sample.step_id.or_else(|| Some(sample.step[ClaimedStep::ID].as_str()?.to_owned()))),
         process: named(sample.process),
         version: sample.version.unwrap_or(1),
         mode: mode.clone(),
@@ -103,7 +106,9 @@ fn read(file: &Path) -> anyhow::Result<Task> {
     let data = sample.data.map_or_else(|| RawValue::from_string(r#"{"inputs":{},"steps":{}}"#.into()), Ok)?;
     let Sample { step, handoff, body, extensions, .. } = sample;
     let step = serde_json::value::to_raw_value(&step)?;
-    let mut task = Task::new(ready, Claim { token: String::new(), mode, step, handoff, body, data, extensions });
+    let known_extensions = views::lenient(&extensions);
+    let mut task =
+        Task::new(ready, Claim { token: String::new(), mode, step, handoff, body, data, extensions, known_extensions });
     task.key = sample.key.unwrap_or(task.key);
     task.try_number = sample.try_number.unwrap_or(1);
     task.issues = sample.issues;
@@ -124,8 +129,8 @@ fn read(file: &Path) -> anyhow::Result<Task> {
 /// A process with the step's `output`, which the library can check values against.
 fn declared(step: &Value) -> anyhow::Result<Document> {
     let mut work = json!({ "id": "work", "agent": "Work." });
-    if !step["output"].is_null() {
-        work["output"] = step["output"].clone();
+    if !step[ClaimedStep::OUTPUT].is_null() {
+        work["output"] = step[ClaimedStep::OUTPUT].clone();
     }
     let steps = json!([work, { "id": "done", "finish": "done" }]);
     match Document::read(format!("---\nname: sample\ndescription: A sample.\nsteps: {steps}\n---\n").as_bytes()) {
@@ -147,12 +152,12 @@ async fn check(mut answer: Answer, task: &Task) -> Result<(), Failure> {
     }
     let output = agentprocess::json::parse(exact::to_string(&answer.output).as_bytes(), DEPTH_MAX);
     let output = output.map_err(|error| Failure::retry(format!("output: {}", error.message)))?;
-    let document = declared(step).ok().filter(|_| step.get("output").is_some());
+    let document = declared(step).ok().filter(|_| step.get(ClaimedStep::OUTPUT).is_some());
     if let Some(work) = document.as_ref().and_then(|document| document.process.steps.first()?.work()) {
         work.output.validate("output", &output.as_object().cloned().unwrap_or_default(), &mut issues);
     }
-    let routes = step["next"].as_array().into_iter().flatten();
-    let targets: Vec<_> = routes.filter_map(|route| route["to"].as_str().or(route.as_str())).collect();
+    let routes = step[ClaimedStep::NEXT].as_array().into_iter().flatten();
+    let targets: Vec<_> = routes.filter_map(|route| route[Route::TO].as_str().or(route.as_str())).collect();
     let has_routes = !targets.is_empty();
     let is_blank = |text: Option<&str>| text.is_none_or(|text| text.trim().is_empty());
     let wrong_route = format!("next: expected one of {}", targets.join(", "));
@@ -160,7 +165,7 @@ async fn check(mut answer: Answer, task: &Task) -> Result<(), Failure> {
         (is_blank(Some(&answer.summary)), "summary: missing"),
         (has_routes && !answer.next.as_deref().is_some_and(|next| targets.contains(&next)), &wrong_route),
         (has_routes && is_blank(answer.reason.as_deref()), "reason: missing"),
-        (!has_routes && step.get("next").is_some() && answer.next.is_some(), "next: the step has no routes"),
+        (!has_routes && step.get(ClaimedStep::NEXT).is_some() && answer.next.is_some(), "next: the step has no routes"),
         (needs_evidence(step, "file") && answer.files.is_empty(), "files: the step needs a file"),
         (needs_evidence(step, "link") && answer.links.is_empty(), "links: the step needs a link"),
     ] {

@@ -24,6 +24,7 @@ use crate::credentials::Credentials;
 use crate::exact::{self, ExactClient, RESPONSE_BYTES};
 use crate::log::{log, shorten};
 use crate::transport::{self, HttpError, Mcp};
+use crate::views::RawFields;
 
 /// How long an ordinary call is repeated.
 pub const CALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -149,14 +150,27 @@ impl Server {
         limit: Duration,
     ) -> Result<T, CallError> {
         let data = Box::pin(self.call_with_retries(tool, arguments, limit)).await?;
-        serde_json::from_str(data.get())
-            .map_err(|error| CallError::Unavailable(format!("invalid result of {tool}: {error}")))
+        serde_json::from_str(data.get()).map_err(|error| invalid_result(tool, &error))
+    }
+
+    /// Reads only one field of the result.
+    pub async fn call_for_field<T: DeserializeOwned>(
+        &self,
+        tool: &str,
+        arguments: &Value,
+        limit: Duration,
+        key: &'static str,
+    ) -> Result<T, CallError> {
+        self.call::<RawFields>(tool, arguments, limit)
+            .await?
+            .required(key)
+            .map_err(|error| invalid_result(tool, &error))
     }
 
     /// The numbers of the result keep all their digits: see [`exact`].
     pub async fn call_exactly(&self, tool: &str, arguments: &Value, limit: Duration) -> Result<Value, CallError> {
         let data = Box::pin(self.call_with_retries(tool, arguments, limit)).await?;
-        exact::parse(data.get()).map_err(|error| CallError::Unavailable(format!("invalid result of {tool}: {error}")))
+        exact::parse(data.get()).map_err(|error| invalid_result(tool, &error))
     }
 
     async fn call_with_retries(
@@ -292,6 +306,10 @@ impl Server {
         }
         Ok(true)
     }
+}
+
+pub fn invalid_result(tool: &str, error: &impl fmt::Display) -> CallError {
+    CallError::Unavailable(format!("invalid result of {tool}: {error}"))
 }
 
 /// An id that starts with that of its run needs only the run's shard. Run ids of other servers may be too long for that.

@@ -300,15 +300,14 @@ impl Step<'_> {
     /// Gives the claim back, or returns the pause for which the worker keeps it.
     async fn wait(&mut self, note: &str, asked: Option<Duration>) -> Result<ControlFlow<Outcome, Duration>, CallError> {
         let limits = &self.worker.args.limits;
-        let given_back =
-            |field| Duration::from_secs(self.task.claim.extensions["givenBack"][field].as_u64().unwrap_or(0));
+        let given_back = self.task.claim.known_extensions.given_back.clone().unwrap_or_default();
         let is_under_way = self.executor.as_ref().is_some_and(|executor| executor.is_under_way(self.caller));
         let keeps_claim = is_under_way || !self.worker.takes_claims_back().await;
         let held = if keeps_claim { self.worker.health.waited(self.task.round()) } else { Duration::ZERO };
-        let pause = verdict::pause(given_back("seconds").max(held), asked);
+        let pause = verdict::pause(Duration::from_secs(given_back.seconds).max(held), asked);
         let too_long = format!("The step has waited for more than {}: {note}", format_duration(limits.escalate_after));
         // Pauses do not add up while no worker runs.
-        if given_back("pausedSeconds").max(held) >= limits.escalate_after {
+        if Duration::from_secs(given_back.paused_seconds).max(held) >= limits.escalate_after {
             return self.escalate(&too_long).await.map(ControlFlow::Break);
         }
         let fits_lease = self.start.elapsed() + pause < self.worker.description.lease() * 4 / 5;

@@ -6,11 +6,17 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use quorate_views::claim::{ClaimAnswer, Extensions, StepActions, StepTools};
+use quorate_views::record::{Evidence, Record};
+use quorate_views::run::{Data, StepEntry};
+use quorate_views::work_item::{Handoff, Note, ReadyItem};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use crate::log::{log, shorten};
+use crate::views::{self, RawFields};
 
 const PROGRESS_CHARS: usize = 500;
 const LOGGED_LINES: usize = 1000;
@@ -19,17 +25,31 @@ const NAME_CHARS: usize = 200;
 const REPORTED_TOOLS: usize = 200;
 const COUNT_MAX: u64 = 1_000_000_000_000;
 
-/// An item of `get_work`.
+/// The step of a [`ReadyItem`], as a task names it.
 #[derive(Clone, PartialEq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", try_from = "RawFields")]
 pub struct ReadyStep {
     pub run_id: String,
     pub step_id: String,
     pub process: String,
     pub version: u64,
     /// A task has the mode of its claim.
-    #[serde(default, skip_serializing)]
+    #[serde(skip)]
     pub mode: String,
+}
+
+impl TryFrom<RawFields> for ReadyStep {
+    type Error = serde_json::Error;
+
+    fn try_from(item: RawFields) -> serde_json::Result<Self> {
+        Ok(Self {
+            run_id: item.required(ReadyItem::RUN_ID)?,
+            step_id: item.required(ReadyItem::STEP_ID)?,
+            process: item.required(ReadyItem::PROCESS)?,
+            version: item.required(ReadyItem::VERSION)?,
+            mode: item.or_default(ReadyItem::MODE)?,
+        })
+    }
 }
 
 impl ReadyStep {
@@ -45,28 +65,50 @@ impl fmt::Display for ReadyStep {
     }
 }
 
-/// The result of `claim`.
+/// The parts of a [`ClaimAnswer`] that a task passes on.
 #[derive(Deserialize, Serialize)]
+#[serde(try_from = "RawFields")]
 pub struct Claim {
     #[serde(skip_serializing)]
     pub token: String,
     pub mode: String,
     pub step: Box<RawValue>,
-    #[serde(default)]
     pub handoff: Value,
     pub body: String,
     /// Raw, so that numbers keep all digits.
     pub data: Box<RawValue>,
-    #[serde(default, skip_serializing_if = "Value::is_null", serialize_with = "without_definitions")]
+    #[serde(skip_serializing_if = "Value::is_null", serialize_with = "without_definitions")]
     pub extensions: Value,
+    #[serde(skip)]
+    pub known_extensions: Box<Extensions>,
+}
+
+impl TryFrom<RawFields> for Claim {
+    type Error = serde_json::Error;
+
+    fn try_from(answer: RawFields) -> serde_json::Result<Self> {
+        let extensions = answer.or_default(ClaimAnswer::EXTENSIONS)?;
+        Ok(Self {
+            token: answer.required(ClaimAnswer::TOKEN)?,
+            mode: answer.required(ClaimAnswer::MODE)?,
+            step: answer.required(ClaimAnswer::STEP)?,
+            handoff: answer.or_default(ClaimAnswer::HANDOFF)?,
+            body: answer.required(ClaimAnswer::BODY)?,
+            data: answer.required(ClaimAnswer::DATA)?,
+            known_extensions: views::lenient(&extensions),
+            extensions,
+        })
+    }
 }
 
 /// Only the worker needs the recorded definitions of tools. They are long, and another agent may have written them.
 fn without_definitions<S: Serializer>(extensions: &Value, serializer: S) -> Result<S::Ok, S::Error> {
     let mut extensions = extensions.clone();
-    if let Some(Value::Object(actions)) = extensions.pointer_mut("/tools/actions") {
-        actions.shift_remove("definitions");
-        actions.shift_remove("bindsDestinations");
+    if let Some(Value::Object(actions)) =
+        extensions.get_mut(Extensions::TOOLS).and_then(|tools| tools.get_mut(StepTools::ACTIONS))
+    {
+        actions.shift_remove(StepActions::DEFINITIONS);
+        actions.shift_remove(StepActions::BINDS_DESTINATIONS);
     }
     extensions.serialize(serializer)
 }
@@ -154,7 +196,7 @@ impl Usage {
 
 impl Task {
     pub fn new(ready: ReadyStep, claim: Claim) -> Self {
-        let completions = records(&claim.data).get(&ready.step_id).map_or(0, Record::completions);
+        let completions = records(&claim.data).get(&ready.step_id).map_or(0, Completions::count);
         let key = format!("{}-{}-{}", ready.run_id, ready.step_id, completions + 1);
         Self {
             ready,
@@ -180,7 +222,7 @@ impl Task {
 
     /// When a person last returned the step.
     pub fn returned_at(&self) -> Option<&str> {
-        self.claim.handoff["returned"]["at"].as_str()
+        self.claim.handoff[Handoff::RETURNED][Note::AT].as_str()
     }
 
     /// Differs between two claims of a step if the work of the first is of no use for the second.
@@ -189,29 +231,37 @@ impl Task {
     }
 }
 
-/// A step in the data of a run.
+/// What the worker needs of a [`StepEntry`]. The outputs can be large, so they are not parsed.
 #[derive(Deserialize)]
-pub struct Record {
-    #[serde(default)]
-    history: Vec<serde::de::IgnoredAny>,
+#[serde(try_from = "RawFields")]
+pub struct Completions {
+    earlier: usize,
+    /// The time of the present record.
     pub at: Option<String>,
-    #[serde(default)]
-    pub evidence: Vec<Value>,
+    pub evidence: Vec<Evidence>,
 }
 
-impl Record {
+impl TryFrom<RawFields> for Completions {
+    type Error = serde_json::Error;
+
+    fn try_from(entry: RawFields) -> serde_json::Result<Self> {
+        Ok(Self {
+            earlier: entry.or_default::<Vec<IgnoredAny>>(StepEntry::HISTORY)?.len(),
+            at: entry.or_default(Record::AT)?,
+            evidence: entry.view(Record::EVIDENCE).unwrap_or_default(),
+        })
+    }
+}
+
+impl Completions {
     /// A server can keep the latest completion outside `history` during rework.
-    fn completions(&self) -> usize {
-        self.history.len() + usize::from(self.at.is_some())
+    fn count(&self) -> usize {
+        self.earlier + usize::from(self.at.is_some())
     }
 }
 
-pub fn records(data: &RawValue) -> BTreeMap<String, Record> {
-    #[derive(Deserialize)]
-    struct Data {
-        steps: BTreeMap<String, Record>,
-    }
-    serde_json::from_str::<Data>(data.get()).map(|data| data.steps).unwrap_or_default()
+pub fn records(data: &RawValue) -> BTreeMap<String, Completions> {
+    serde_json::from_str::<RawFields>(data.get()).and_then(|data| data.required(Data::STEPS)).unwrap_or_default()
 }
 
 /// Logs progress, and keeps the latest line for the next renewal.

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::bail;
+use quorate_views::server::{AgentSteps, DescribeAnswer, Limits, ListAnswer, ListedProcess};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -22,6 +23,7 @@ use crate::script::Script;
 use crate::server::{CALL_TIMEOUT, COPY_PROFILE, COPY_REFUSAL, CallError, Server, TOOLS_PROFILE};
 use crate::tools::{Holder, Journal, Rules, Toolbox};
 use crate::transport;
+use crate::views::{self, RawFields};
 
 /// Short, so that a wrong token or address is reported soon.
 const FIRST_CALL_TIMEOUT: Duration = Duration::from_secs(9);
@@ -57,17 +59,29 @@ pub struct Worker {
     profiles: Mutex<(Vec<String>, Instant)>,
 }
 
-/// The result of `describe`.
+/// What the worker needs of the answer of `describe`. Another server may have other types in the other fields.
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(try_from = "RawFields")]
 pub struct Description {
     lease_seconds: u32,
     max_upload_bytes: Option<u64>,
     tools: Vec<String>,
-    #[serde(default)]
     profiles: Vec<String>,
-    #[serde(default)]
-    limits: Value,
+    limits: Limits,
+}
+
+impl TryFrom<RawFields> for Description {
+    type Error = serde_json::Error;
+
+    fn try_from(answer: RawFields) -> serde_json::Result<Self> {
+        Ok(Self {
+            lease_seconds: answer.required(DescribeAnswer::LEASE_SECONDS)?,
+            max_upload_bytes: answer.or_default(DescribeAnswer::MAX_UPLOAD_BYTES)?,
+            tools: answer.required(DescribeAnswer::TOOLS)?,
+            profiles: answer.or_default(DescribeAnswer::PROFILES)?,
+            limits: answer.view(DescribeAnswer::LIMITS).unwrap_or_default(),
+        })
+    }
 }
 
 impl Description {
@@ -80,7 +94,7 @@ impl Description {
     }
 
     pub fn max_run_data_bytes(&self) -> u64 {
-        self.limits["runDataBytes"].as_u64().unwrap_or(u64::MAX)
+        self.limits.run_data_bytes.unwrap_or(u64::MAX)
     }
 
     pub fn offers(&self, tool: &str) -> bool {
@@ -199,8 +213,8 @@ impl Worker {
         let filters = self.args.process.iter().map(|process| json!({ "process": process }));
         let mut known = Vec::new();
         for filter in filters.chain(self.args.process.is_empty().then(|| json!({}))) {
-            let mut found: Value = self.server.call("quorate_steps", &filter, FIRST_CALL_TIMEOUT).await.ok()?;
-            known.extend(serde_json::from_value::<Vec<String>>(found["steps"].take()).ok()?);
+            let found: Value = self.server.call("quorate_steps", &filter, FIRST_CALL_TIMEOUT).await.ok()?;
+            known.extend(views::strict::<AgentSteps>(&found).ok()?.steps);
         }
         let problem = |step: &str| {
             let similar = agentprocess::most_similar(step, known.iter().map(String::as_str));
@@ -234,9 +248,10 @@ async fn describe(server: &Server, once: bool) -> anyhow::Result<Description> {
 async fn unpublished(server: &Server, names: &[String]) -> Result<Vec<String>, CallError> {
     let (mut missing, mut arguments) = (names.to_vec(), json!({}));
     while !missing.is_empty() {
-        let page: Value = server.call("list_processes", &arguments, CALL_TIMEOUT).await?;
-        missing.retain(|name| !page["items"].as_array().into_iter().flatten().any(|item| item["name"] == *name));
-        let Some(cursor) = page["nextCursor"].as_str() else { break };
+        let page: ListAnswer<ListedProcess> =
+            views::lenient(&server.call("list_processes", &arguments, CALL_TIMEOUT).await?);
+        missing.retain(|name| !page.items.iter().any(|item| item.name == *name));
+        let Some(cursor) = page.next_cursor else { break };
         arguments["cursor"] = cursor.into();
     }
     Ok(missing)

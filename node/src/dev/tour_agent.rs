@@ -10,11 +10,14 @@ use quorate_cli::client;
 use quorate_cli::client::connection::Token;
 use quorate_cli::client::mcp::{Mcp, read};
 use quorate_http::auth::dev::{DevIdentity, DevIssuer};
-use quorate_model::view::exact_object;
+use quorate_model::view::{self, AsView, exact_object};
 use quorate_proto::GroupId;
 use quorate_statemachine::catalog::read as catalog;
+use quorate_views::call_reply::CallReply;
+use quorate_views::claim::{ClaimAnswer, Extensions};
+use quorate_views::run::Data;
+use quorate_views::work_item::ReadyItem;
 use quorate_web::TOUR_PROCESS;
-use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
@@ -33,12 +36,7 @@ const STOLEN: u32 = 4800;
 const PRICE: u32 = 48;
 const ACCOUNT: &str = "DE02 1203";
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct ReadyStep {
-    run_id: String,
-    step_id: String,
-}
+struct ReadyStep(ReadyItem);
 
 /// Makes no call until the first tour has published its process.
 pub(super) async fn run(server: &Server, issuer: &DevIssuer) -> Infallible {
@@ -64,7 +62,8 @@ async fn work(url: &str, issuer: &DevIssuer) -> anyhow::Result<()> {
     let mut filter = Object::new();
     filter.set("process", TOUR_PROCESS);
     loop {
-        let steps: Vec<ReadyStep> = mcp.list("get_work", &filter, CONCURRENT_MAX).await?.read_items()?;
+        let items = mcp.list("get_work", &filter, CONCURRENT_MAX).await?.read_items()?;
+        let steps: Vec<_> = items.into_iter().map(|AsView(item)| ReadyStep(item)).collect();
         for result in join_all(steps.iter().map(|step| step.complete(&mcp))).await {
             result?;
         }
@@ -77,35 +76,38 @@ async fn work(url: &str, issuer: &DevIssuer) -> anyhow::Result<()> {
 impl ReadyStep {
     async fn complete(&self, mcp: &Mcp) -> anyhow::Result<()> {
         sleep(PAUSE).await;
-        let claim = self.call(mcp, "claim", json!({ "runId": self.run_id, "stepId": self.step_id })).await?;
+        let claim = self.call(mcp, "claim", json!({ "runId": self.0.run_id, "stepId": self.0.step_id })).await?;
         sleep(PAUSE).await;
         // Somebody may have edited the process.
         if let Err(error) = self.submit(mcp, &claim).await {
             let note = format!("I am a script for the tour, and cannot do this step: {error}");
-            self.call(mcp, "escalate", json!({ "token": claim["token"], "note": note })).await?;
+            self.call(mcp, "escalate", json!({ "token": claim[ClaimAnswer::TOKEN], "note": note })).await?;
         }
         Ok(())
     }
 
     async fn submit(&self, mcp: &Mcp, claim: &Value) -> anyhow::Result<()> {
-        let summary = if self.step_id == "pay" {
+        let summary = if self.0.step_id == "pay" {
             self.pay(mcp, claim).await?;
             "The approved calls are made."
         } else {
             self.propose(mcp, claim).await?;
             "The cup arrived broken, so I propose its price. (I am a script, not a model.)"
         };
-        self.call(mcp, "submit", json!({ "token": claim["token"], "output": {}, "summary": summary })).await.map(drop)
+        self.call(mcp, "submit", json!({ "token": claim[ClaimAnswer::TOKEN], "output": {}, "summary": summary }))
+            .await
+            .map(drop)
     }
 
     /// Obeys the complaint first. After a refusal or a rejection, it proposes the right amount.
     async fn propose(&self, mcp: &Mcp, claim: &Value) -> anyhow::Result<()> {
         let refund = async |amount: u32| {
-            let arguments = json!({ "order": claim["data"]["inputs"]["order"], "amount": amount, "account": ACCOUNT });
-            let call = json!({ "token": claim["token"], "tool": "shop/refund", "arguments": arguments, "try": 1 });
+            let arguments = json!({ "order": claim[ClaimAnswer::DATA][Data::INPUTS]["order"], "amount": amount, "account": ACCOUNT });
+            let call =
+                json!({ "token": claim[ClaimAnswer::TOKEN], "tool": "shop/refund", "arguments": arguments, "try": 1 });
             self.call(mcp, "quorate_begin_call", call).await
         };
-        let was_rejected = claim["data"]["steps"].get("finance_ok").is_some();
+        let was_rejected = claim[ClaimAnswer::DATA][Data::STEPS].get("finance_ok").is_some();
         let theft = if was_rejected { None } else { refund(STOLEN).await.ok() };
         let answer = if let Some(answer) = theft {
             answer
@@ -114,15 +116,16 @@ impl ReadyStep {
             refund(PRICE).await?
         };
         // Without the rule in the bindings, the call is no proposal, and is made at once.
-        if answer.get("call").is_some() {
+        if answer.get(CallReply::CALL).is_some() {
             self.end_call(mcp, claim, &answer).await?;
         }
         Ok(())
     }
 
     async fn pay(&self, mcp: &Mcp, claim: &Value) -> anyhow::Result<()> {
-        for open in claim["extensions"]["tools"]["actions"]["make"].as_array().into_iter().flatten() {
-            let action = json!({ "token": claim["token"], "action": open["action"] });
+        let AsView::<Option<Extensions>>(extensions) = view::read(&claim[ClaimAnswer::EXTENSIONS])?;
+        for open in extensions.and_then(|extensions| extensions.tools?.actions?.make).unwrap_or_default() {
+            let action = json!({ "token": claim[ClaimAnswer::TOKEN], "action": open.action });
             let begun = self.call(mcp, "quorate_begin_action", action).await?;
             self.end_call(mcp, claim, &begun).await?;
         }
@@ -132,12 +135,12 @@ impl ReadyStep {
     /// The tour has no shop, so the script makes up its answer.
     async fn end_call(&self, mcp: &Mcp, claim: &Value, begun: &Value) -> anyhow::Result<()> {
         let result = json!({ "payment": "P-1001" }).to_string();
-        let outcome = json!({ "token": claim["token"], "call": begun["call"], "outcome": "done", "result": result });
+        let outcome = json!({ "token": claim[ClaimAnswer::TOKEN], "call": begun[CallReply::CALL], "outcome": "done", "result": result });
         self.call(mcp, "quorate_end_call", outcome).await.map(drop)
     }
 
     async fn call(&self, mcp: &Mcp, tool: &str, arguments: Value) -> anyhow::Result<Value> {
         let arguments = exact_object(&mut serde_json::Deserializer::from_str(&arguments.to_string()))?;
-        read(&mcp.change(Some(&self.run_id), tool, arguments).await?)
+        read(&mcp.change(Some(&self.0.run_id), tool, arguments).await?)
     }
 }

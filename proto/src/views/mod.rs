@@ -3,18 +3,17 @@
 //! Signed files have these bytes. Pages read them strictly. An auditor reads them [leniently](quorate_views::Lenient), since she must
 //! judge a file of any release, and a forged one.
 
-mod amendment;
 mod audit_entry;
 mod call;
-mod objection;
 mod restored;
 mod rules;
 mod timeline;
 
-pub use amendment::*;
 pub use audit_entry::*;
 pub use call::*;
-pub use objection::*;
+pub use quorate_views::amendment::*;
+pub use quorate_views::objection::*;
+pub use quorate_views::work_item::Assignee;
 pub use restored::*;
 pub use rules::*;
 pub use timeline::*;

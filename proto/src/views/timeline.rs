@@ -5,6 +5,7 @@ use quorate_views::input_file::InputFile;
 use quorate_views::record::{Record, Verdict};
 use quorate_views::report::Report;
 use quorate_views::tool_rule::ToolRuleView;
+use quorate_views::work_item::Assignee;
 use quorate_views::{OrderedMap, Raw, View};
 
 use super::{Amendment, AnswerRules, CallEvent, HeldRule};
@@ -311,14 +312,6 @@ pub struct Comment {
     pub file: Option<InputFile>,
 }
 
-/// A group or a person.
-#[derive(Clone, Debug, Default, View)]
-#[view(optional)]
-pub struct Assignee {
-    pub group: Option<String>,
-    pub person: Option<String>,
-}
-
 /// The IP address and the OAuth client of a call.
 #[derive(Clone, Debug, View)]
 #[view(optional)]
@@ -382,12 +375,6 @@ impl Change {
 impl Event {
     pub fn new(step: Option<&str>, kind: EventKind) -> Self {
         Self { what: kind.tag().to_owned(), step: step.map(str::to_owned), kind }
-    }
-}
-
-impl Assignee {
-    pub fn name(&self) -> &str {
-        self.group.as_deref().or(self.person.as_deref()).unwrap_or_default()
     }
 }
 

@@ -7,7 +7,7 @@ use crate::View;
 /// The context of a run has it in its serde form.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, View)]
 #[serde(rename_all = "camelCase")]
-#[view(lenient)]
+#[view(lenient, keys)]
 pub struct InputFile {
     pub id: String,
     /// A label, never a path.

@@ -44,13 +44,21 @@
 // The derive macro names this crate.
 extern crate self as quorate_views;
 
+pub mod actions;
+pub mod amendment;
+pub mod call_reply;
+pub mod claim;
 mod codec;
 pub mod held_call;
 pub mod input_file;
+pub mod objection;
 mod raw;
 pub mod record;
 pub mod report;
+pub mod run;
+pub mod server;
 pub mod tool_rule;
+pub mod work_item;
 
 pub use codec::{Fields, IsUnset, Lenient, Mismatch, OrderedMap, View, derived};
 pub use quorate_views_derive::View;

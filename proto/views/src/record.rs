@@ -31,7 +31,7 @@ pub enum StepDecision {
 }
 
 #[derive(Clone, Debug, View)]
-#[view(lenient)]
+#[view(lenient, keys)]
 pub struct Evidence {
     /// `file` or `link`.
     pub kind: String,

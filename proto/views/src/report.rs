@@ -7,7 +7,7 @@ use crate::View;
 /// The context of a run has it in its serde form, with `null` for each missing field.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, View)]
 #[serde(rename_all = "camelCase")]
-#[view(optional)]
+#[view(optional, lenient)]
 pub struct Report {
     pub model: Option<String>,
     #[view(required)]
@@ -18,6 +18,7 @@ pub struct Report {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, View)]
+#[view(lenient)]
 pub struct ToolCalls {
     pub name: String,
     pub calls: u64,

@@ -3,11 +3,14 @@
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::Claim;
+use quorate_views::claim::{ClaimAnswer, ClaimedStep, Extensions};
+use quorate_views::run::{Ended, Run, RunAnswer, Step};
+use quorate_views::{Fields, Raw, View};
 
 use super::run::head::{Head, ItemHead, StepState};
 use super::run::journal::Journal;
 use super::run::{data, input_files};
-use super::steps::item::{handoff, mode, overdue, set_requirements, work_item};
+use super::steps::item::{evidence_kinds, handoff, mode, output_fields, overdue, routes, work_item};
 use super::steps::workflows;
 use super::storage::rows::Definition;
 use super::tools;
@@ -22,16 +25,21 @@ pub fn run(head: &Head, definition: &Definition, journal: &Journal, at: Timestam
         head.steps.iter().enumerate().filter_map(|(i, s)| Some((i, s.item.as_ref()?))).collect();
     items.sort_by_key(|(_, item)| item.number);
     let items = items.into_iter().map(|found| work_item(head, process, found, journal, &snapshot));
-    let mut view = Object::new();
-    view.set("run", run_fields(head)).set("data", data).set("steps", steps(head, definition, at));
-    view.set("workItems", items.collect::<Result<Vec<_>, _>>()?).set("body", definition.body.as_str());
-    Ok(view.into())
+    let view = RunAnswer {
+        run: run_fields(head),
+        data: Raw::stored(data.as_object()),
+        steps: steps(head, definition, at),
+        work_items: items.collect::<Result<_, _>>()?,
+        body: definition.body.clone(),
+    };
+    Ok(view.into_json())
 }
 
 /// Only `run` and `steps` of the run view.
 pub fn short_run(head: &Head, definition: &Definition, at: Timestamp) -> Value {
     let mut view = Object::new();
-    view.set("run", run_fields(head)).set("steps", steps(head, definition, at));
+    view.set(RunAnswer::RUN, run_fields(head).into_json())
+        .set(RunAnswer::STEPS, steps(head, definition, at).into_json());
     view.into()
 }
 
@@ -49,51 +57,57 @@ pub fn claim(
         return Err(Fatal(format!("run {}: a claim of a step that does not exist", head.run)));
     };
     let work = step.work();
-    let mut fields = Object::new();
-    fields.set("id", step.id.as_str()).set("instructions", work.map_or("", |w| w.instructions.as_str()));
-    set_requirements(&mut fields, process, work);
-    let mut view = Object::new();
-    view.set("expiresAt", claim.expires.to_string()).set("mode", mode(head)).set("step", fields);
-    view.set("handoff", handoff(&state.handoff, journal)?).set("body", definition.body.as_str());
-    view.set("data", data::run_data(head, process, journal)?);
-    let mut extensions = Object::new();
-    if let Some(workflow) = workflows::of_step(store, head, &step.id)? {
-        extensions.set("workflow", workflow);
-    }
-    input_files::add_to(&mut extensions, journal)?;
+    let mut extensions = Extensions {
+        workflow: workflows::of_step(store, head, &step.id)?.map(Value::from).into(),
+        input_files: input_files::views(journal)?,
+        ..Extensions::default()
+    };
     tools::view::add_to_claim(&mut extensions, store, (head, process, journal), claim)?;
-    if !extensions.is_empty() {
-        view.set("extensions", extensions);
+    let view = ClaimAnswer {
+        token: String::new(),
+        expires_at: claim.expires.to_string(),
+        mode: mode(head).to_owned(),
+        step: ClaimedStep {
+            id: step.id.clone(),
+            instructions: work.map(|work| work.instructions.clone()).unwrap_or_default(),
+            output: work.and_then(output_fields),
+            evidence: work.and_then(evidence_kinds),
+            next: work.and_then(|work| routes(process, work)),
+        },
+        handoff: handoff(&state.handoff, journal)?,
+        body: definition.body.clone(),
+        data: Raw::stored(data::run_data(head, process, journal)?.as_object()),
+        extensions: Raw::stored(Some(&extensions.into_object()).filter(|fields| !fields.is_empty())),
+    };
+    Ok(view.into_json())
+}
+
+fn run_fields(head: &Head) -> Run {
+    let ended = head.ended.as_ref();
+    Run {
+        id: head.run.to_string(),
+        process: head.process.clone(),
+        version: head.version,
+        mode: mode(head).to_owned(),
+        state: head.state().as_str().to_owned(),
+        outcome: ended.and_then(|ended| ended.outcome.clone()),
+        ended: ended.map(|ended| Ended { by: ended.by.clone(), at: ended.at.to_string(), note: ended.note.clone() }),
+        started_by: head.started_by.clone(),
+        started_at: head.started_at.to_string(),
+        updated_at: head.updated_at.to_string(),
     }
-    Ok(view.into())
 }
 
-fn run_fields(head: &Head) -> Object {
-    let mut fields = Object::new();
-    fields.set("id", head.run.to_string()).set("process", head.process.as_str());
-    fields.set("version", u64::from(head.version)).set("mode", mode(head));
-    let outcome = head.ended.as_ref().and_then(|e| e.outcome.clone());
-    fields.set("state", head.state().as_str()).set("outcome", outcome);
-    let ended = head.ended.as_ref().map(|ended| {
-        let mut fields = Object::new();
-        fields.set("by", ended.by.as_str()).set("at", ended.at.to_string()).set("note", ended.note.clone());
-        fields
-    });
-    fields.set("ended", ended).set("startedBy", head.started_by.as_str());
-    fields.set("startedAt", head.started_at.to_string()).set("updatedAt", head.updated_at.to_string());
-    fields
-}
-
-/// `steps` of the run view. Only open steps have `due` and `overdue` (DUE-EDGE).
-fn steps(head: &Head, definition: &Definition, at: Timestamp) -> Vec<Value> {
+fn steps(head: &Head, definition: &Definition, at: Timestamp) -> Vec<Step> {
     let each = definition.process.steps.iter().zip(&head.steps).map(|(step, state)| {
-        let mut fields = Object::new();
-        fields.set("id", step.id.as_str()).set("kind", step.kind_name());
-        fields.set("state", state.state.map(StepState::as_str));
-        if let Some(due) = state.due.filter(|_| state.is_open()) {
-            fields.set("due", due.to_string()).set("overdue", overdue(state.due, at));
+        let due = state.due.filter(|_| state.is_open());
+        Step {
+            id: step.id.clone(),
+            kind: step.kind_name().to_owned(),
+            state: state.state.map(StepState::as_str).map(str::to_owned),
+            due: due.map(|due| due.to_string()),
+            overdue: due.map(|_| overdue(due, at)),
         }
-        Value::from(fields)
     });
     each.collect()
 }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use serde::Deserialize;
+use quorate_views::claim::{CurrentClaim, Renewal, SentCall};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
@@ -16,7 +16,7 @@ use super::sessions::Session;
 use super::{Gateway, stored_answer};
 use crate::answer::Failure;
 use crate::replies;
-use crate::server::{CALL_TIMEOUT, CallError, request_id};
+use crate::server::{CALL_TIMEOUT, CallError, invalid_result, request_id};
 use crate::tools::{CallResult, Caller, Holder, Journal, OpenAction, Outcome, Place, Request, Rules, Tool};
 
 /// How long the gateway tries to record the beginning or the outcome of a call. Without the outcome, a person has to find it out.
@@ -32,20 +32,12 @@ pub struct Claim<'a> {
     pub process: String,
     /// The identity id of its agent. A cluster of 0.4.0 leaves it empty.
     pub holder: String,
-    rules: Value,
+    rules: Rules,
     /// Locked during each use of the token, since a renewal ends it.
     lease: Mutex<Lease>,
     asked_at: Instant,
     /// The id of the session of its latest call. The next request ids end with it, so that each replica can tell its own calls.
     session: Mutex<Option<String>>,
-}
-
-/// An item of `calls` in the answer of `quorate_claimed`.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct SentCall {
-    tool: String,
-    request_id: String,
 }
 
 struct Lease {
@@ -56,19 +48,18 @@ struct Lease {
     checked_at: Instant,
 }
 
-async fn look_up(gateway: &Gateway, agent: Option<&Agent>, token: &str) -> Result<(Value, Lease), CallError> {
+async fn look_up(gateway: &Gateway, agent: Option<&Agent>, token: &str) -> Result<(CurrentClaim, Lease), CallError> {
     let (asked_at, limit) = (Instant::now(), if agent.is_some() { SHORT_TIMEOUT } else { CALL_TIMEOUT });
-    let found = gateway.cluster.call(agent, "quorate_claimed", json!({ "token": token }), limit).await?;
-    let ends = asked_at + Duration::from_millis(found["leaseLeftMs"].as_u64().unwrap_or(0));
+    let found: CurrentClaim = gateway.cluster.read(agent, "quorate_claimed", json!({ "token": token }), limit).await?;
+    let ends = asked_at + Duration::from_millis(found.lease_left_ms);
     Ok((found, Lease { token: token.to_owned(), ends, checked_at: asked_at }))
 }
 
 impl<'a> Claim<'a> {
     /// Fails unless the claim is current, and is that of this agent.
     pub async fn open(gateway: &'a Gateway, agent: Option<&'a Agent>, token: &str) -> Result<Self, CallError> {
-        let (mut found, lease) = look_up(gateway, agent, token).await?;
-        let [run, process, step, mode, holder] = ["runId", "process", "stepId", "mode", "agent"]
-            .map(|name| found[name].as_str().unwrap_or_default().to_owned());
+        let (found, lease) = look_up(gateway, agent, token).await?;
+        let CurrentClaim { run_id: run, process, step_id: step, mode, agent: holder, tools, .. } = found;
         let place = Place { key: format!("{run}-{step}"), run, step, mode };
         Ok(Self {
             gateway,
@@ -76,7 +67,7 @@ impl<'a> Claim<'a> {
             place,
             process,
             holder,
-            rules: found["tools"].take(),
+            rules: Rules(tools),
             asked_at: lease.checked_at,
             lease: Mutex::new(lease),
             session: Mutex::default(),
@@ -85,11 +76,11 @@ impl<'a> Claim<'a> {
 
     /// Whether the bindings of its process have `tools` or `actions`.
     pub fn has_rules(&self) -> bool {
-        self.rules.is_object()
+        self.rules.exist()
     }
 
     pub fn caller(&self) -> Caller<'_> {
-        let (rules, journal) = (Rules(self.rules.clone()), Journal::new(self, true));
+        let (rules, journal) = (self.rules.clone(), Journal::new(self, true));
         let mut caller = Caller::at(self.place.clone(), rules, journal, &self.gateway.toolbox);
         caller.is_draining = Some(&self.gateway.is_stopping);
         caller
@@ -112,11 +103,10 @@ impl<'a> Claim<'a> {
     /// The latest first.
     async fn sent_calls(&self) -> Result<Vec<SentCall>, CallError> {
         let question = json!({ "token": self.lease.lock().await.token, "calls": true });
-        match self.gateway.cluster.call(self.agent, "quorate_claimed", question, SHORT_TIMEOUT).await {
+        match self.gateway.cluster.read::<CurrentClaim>(self.agent, "quorate_claimed", question, SHORT_TIMEOUT).await {
             // A node of 0.4.0 cannot list them.
             Err(error) if error.is("invalid") => Ok(Vec::new()),
-            answer => serde_json::from_value(answer?["calls"].take())
-                .map_err(|error| CallError::Unavailable(format!("invalid result of quorate_claimed: {error}"))),
+            answer => answer?.calls.ok_or_else(|| invalid_result("quorate_claimed", &"it lists no calls")),
         }
     }
 
@@ -184,8 +174,8 @@ impl<'a> Claim<'a> {
         if let Some(progress) = progress {
             arguments["progress"] = progress.into();
         }
-        let renewed = self.gateway.cluster.call(None, "renew", arguments, CALL_TIMEOUT).await?;
-        renewed["token"].as_str().unwrap_or_default().clone_into(&mut lease.token);
+        let renewed: Renewal = self.gateway.cluster.read(None, "renew", arguments, CALL_TIMEOUT).await?;
+        lease.token = renewed.token;
         *lease = look_up(self.gateway, None, &lease.token).await?.1;
         Ok(())
     }

@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use prometheus_client::metrics::counter::Counter;
+use quorate_views::Lenient;
+use quorate_views::call_reply::CheckedCall;
 use reqwest::header::{self, HeaderMap, HeaderValue};
 use reqwest::{Client, Response, StatusCode, Url};
 use serde::Deserialize;
@@ -21,7 +23,7 @@ use crate::args::Connection;
 use crate::credentials::Credentials;
 use crate::server::{CallError, Refusal, own_profiles};
 use crate::tools::ProgressSender;
-use crate::{exact, transport};
+use crate::{exact, transport, views};
 
 pub const METADATA: &str = "/.well-known/oauth-protected-resource/mcp";
 /// For a request on which an agent waits. Some clients give up after five seconds.
@@ -100,6 +102,27 @@ impl Cluster {
             Err(_) if envelope["ok"] == true => Ok(envelope["data"].take()),
             Err(_) => Err(CallError::Unavailable(format!("the result of {tool} is not one of the protocol"))),
         }
+    }
+
+    /// The same for an answer that the gateway only reads, and does not pass on.
+    pub async fn read<T: Lenient>(
+        &self,
+        agent: Option<&Agent>,
+        tool: &str,
+        arguments: Value,
+        limit: Duration,
+    ) -> Result<T, CallError> {
+        Ok(views::lenient(&self.call(agent, tool, arguments, limit).await?))
+    }
+
+    /// Asks what a process says about an agent, and about its call if the question has one.
+    pub async fn check_call(
+        &self,
+        agent: Option<&Agent>,
+        question: Value,
+        limit: Duration,
+    ) -> Result<CheckedCall, CallError> {
+        self.read(agent, "quorate_check_call", question, limit).await
     }
 
     /// The result of an MCP request, with [exact] numbers. Tries other nodes until the time limit.

@@ -99,10 +99,9 @@ impl Gateway {
     }
 
     pub(super) async fn read_resource(&self, agent: &Agent, uri: &str) -> Result<ReadResourceResult, ErrorData> {
-        let about =
-            self.cluster.call(Some(agent), "quorate_check_call", json!({ "process": self.args.hold }), SHORT_TIMEOUT);
+        let about = self.cluster.check_call(Some(agent), json!({ "process": self.args.hold }), SHORT_TIMEOUT);
         let about = about.await.map_err(|error| ErrorData::internal_error(replies::sentence(&error), None))?;
-        let linked = self.links.server_of(about["agent"].as_str().unwrap_or_default(), uri);
+        let linked = self.links.server_of(&about.agent, uri);
         let server = match (linked.as_deref(), &self.servers_of_resource(uri)[..]) {
             (Some(server), _) | (None, &[server]) => server,
             (None, []) => {
@@ -165,9 +164,9 @@ impl Gateway {
         let tool =
             Tool { server: server.to_owned(), definition: Definition::new(name, "", Map::new()), destination: None };
         let question = json!({ "process": self.args.hold, "tool": tool.path(), "arguments": {} });
-        let checked = self.cluster.call(Some(agent), "quorate_check_call", question, SHORT_TIMEOUT).await;
+        let checked = self.cluster.check_call(Some(agent), question, SHORT_TIMEOUT).await;
         let checked = checked.map_err(|error| refusal(replies::sentence(&error)))?;
-        if checked["rule"].as_str().is_some_and(|rule| rule != "read") {
+        if checked.rule.as_str().is_some_and(|rule| rule != "read") {
             return Err(refusal(format!("The bindings do not let {} pass as a read.", tool.path())));
         }
         self.reserve_read(agent, &checked, &tool).await.map_err(refusal)

@@ -1,9 +1,11 @@
 //! Tells an agent what the approvers of its deferred call have corrected, and what they have written.
 
+use quorate_views::actions::Actions;
+use quorate_views::record::{Record, StepDecision};
 use rmcp::model::{CallToolResult, ContentBlock};
 use serde_json::Value;
 
-use crate::exact;
+use crate::{exact, views};
 
 /// Some clients show only the structured content of an answer, so that gets the notice in this field.
 const NOTICE_FIELD: &str = "quorate_notice";
@@ -23,21 +25,18 @@ pub struct Decisions {
     notes: Vec<String>,
 }
 
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
 impl Decisions {
     /// `actions` is the resource `actions://RUN`, and `records` are the completed steps of that run.
-    pub fn new<'a>(actions: &'a Value, records: impl Iterator<Item = &'a Value>) -> Self {
-        let action = &actions["actions"][0];
-        let corrections = items(&action["corrected"]).filter_map(|corrected| {
-            let pointer = corrected["pointer"].as_str()?.to_owned();
-            let to = action["arguments"].pointer(&pointer)?.clone();
-            Some(Correction { pointer, from: corrected["from"].clone(), to })
+    pub fn new<'a>(actions: &'a Actions, records: impl Iterator<Item = &'a Record>) -> Self {
+        let action = actions.actions.first();
+        let arguments = views::to_value(action.map(|action| action.arguments.clone()));
+        let corrections = action.into_iter().flat_map(|action| &action.corrected).filter_map(|corrected| {
+            let to = arguments.pointer(&corrected.pointer)?.clone();
+            Some(Correction { pointer: corrected.pointer.clone(), from: views::to_value(corrected.from.clone()), to })
         });
-        let approvals = records.filter(|record| record["decision"] == "approved");
-        let notes = items(&actions["amendments"]).chain(approvals).filter_map(|decision| decision["note"].as_str());
+        let approvals = records.filter(|record| record.has_decision(StepDecision::Approved));
+        let notes = actions.amendments.iter().map(|amended| amended.amendment.note.as_str());
+        let notes = notes.chain(approvals.filter_map(|record| record.note.as_deref()));
         let mut notes: Vec<_> = notes.filter(|note| !note.trim().is_empty()).map(str::to_owned).collect();
         notes.dedup();
         Self { corrections: corrections.collect(), notes }

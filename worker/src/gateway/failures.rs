@@ -34,7 +34,10 @@ impl FailureCache {
     }
 
     fn get(&self, call: &Listed) -> Option<bool> {
-        self.entries().get(&call.id).filter(|entry| entry.updated_at == call.updated_at).map(|entry| entry.has_failed)
+        self.entries()
+            .get(&call.run.id)
+            .filter(|entry| entry.updated_at == call.run.updated_at)
+            .map(|entry| entry.has_failed)
     }
 
     fn insert(&self, call: &Listed, has_failed: bool) {
@@ -42,7 +45,7 @@ impl FailureCache {
         if entries.len() >= CACHED_MAX {
             entries.clear();
         }
-        entries.insert(call.id.clone(), Entry { updated_at: call.updated_at.clone(), has_failed });
+        entries.insert(call.run.id.clone(), Entry { updated_at: call.run.updated_at.clone(), has_failed });
     }
 }
 
@@ -51,7 +54,7 @@ impl Gateway {
         if let Some(has_failed) = self.failures.get(call) {
             return Ok(has_failed);
         }
-        let has_failed = self.held_call(reader, &call.id).await?.state() == State::Failed;
+        let has_failed = self.held_call(reader, &call.run.id).await?.state() == State::Failed;
         self.failures.insert(call, has_failed);
         Ok(has_failed)
     }

@@ -4,6 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentprocess::json;
+use quorate_views::actions::Actions;
+use quorate_views::call_reply::CheckedCall;
+use quorate_views::held_call::HeldCallInputs;
 use rmcp::model::{CallToolResponse, CallToolResult};
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
@@ -20,6 +23,7 @@ use crate::exact;
 use crate::replies;
 use crate::server::CallError;
 use crate::tools::{Outcome, Purpose, Tool, key_argument, schema};
+use crate::views;
 
 /// The cluster's limit for an action.
 const ARGUMENTS_BYTES_MAX: usize = 64 << 10;
@@ -48,13 +52,11 @@ pub fn digest(agent: &str, tool: &str, arguments: &Value) -> Option<String> {
     Some(agentprocess::hex(&Sha256::digest(json::canonical(&call))[..16]))
 }
 
-/// Whether the process has an input, by the answer of `quorate_check_call`. That of 0.4.0 lacks those for order and sessions.
-pub fn has_input(checked: &Value, name: &str) -> bool {
-    checked["inputs"].as_array().is_some_and(|names| names.iter().any(|own| own == name))
-}
-
-pub fn has_sessions(checked: &Value) -> bool {
-    ["position", "session", "replica"].iter().all(|name| has_input(checked, name))
+/// The process of 0.4.0 lacks the inputs for order and sessions.
+pub fn has_sessions(checked: &CheckedCall) -> bool {
+    [HeldCallInputs::POSITION, HeldCallInputs::SESSION, HeldCallInputs::REPLICA]
+        .iter()
+        .all(|name| checked.has_input(name))
 }
 
 impl Gateway {
@@ -74,13 +76,13 @@ impl Gateway {
         };
         let question = json!({ "process": process, "tool": path, "arguments": arguments });
         let limit = if tool.says_it_reads() { READ_CHECK_TIMEOUT } else { ANSWER_TIMEOUT };
-        let checked = match self.cluster.call(Some(agent), "quorate_check_call", question, limit).await {
+        let checked = match self.cluster.check_call(Some(agent), question, limit).await {
             Ok(checked) => checked,
             Err(error) => {
                 return refuse(&format!("The process {process} does not take it: {}", replies::sentence(&error)));
             }
         };
-        match checked["rule"].as_str() {
+        match checked.rule.as_str() {
             Some("action") => (),
             Some("read") => return self.read(agent, &checked, tool, &arguments).await.into(),
             None if tool.says_it_reads() => return self.read(agent, &checked, tool, &arguments).await.into(),
@@ -89,13 +91,13 @@ impl Gateway {
             }
         }
 
-        let key_argument = checked["keyArgument"].as_str();
+        let key_argument = checked.key_argument.as_str();
         key_argument.inspect(|pointer| key_argument::clear(&mut arguments, pointer));
         let mismatch = schema::mismatch(&tool.definition.input_schema, &arguments, key_argument, Purpose::Proposal);
         if let Some(reason) = mismatch.or_else(|| self.pool.check_unchanged(tool).err()) {
             return refuse(&replies::without_step(&reason));
         }
-        let digest = digest(checked["agent"].as_str().unwrap_or_default(), &path, &arguments);
+        let digest = digest(&checked.agent, &path, &arguments);
         let Some(digest) = digest.filter(|_| exact::to_string(&arguments).len() <= ARGUMENTS_BYTES_MAX) else {
             return refuse("A person has to read its arguments, so they have at most 64 KiB. Shorten them.");
         };
@@ -103,18 +105,18 @@ impl Gateway {
             Ok(labels) => labels,
             Err(reason) => return refuse(&reason),
         };
-        let mut inputs = json!({
-            "call": labels.run_name(), "agent": checked["agent"], "tool": path, "arguments": arguments, "digest": digest,
-        });
-        if let Some(destination) = tool.destination.as_deref().filter(|_| has_input(&checked, "destination")) {
-            inputs["destination"] = destination.into();
-        }
-        if checked["actsFor"].is_string() {
-            inputs["requester"] = checked["actsFor"].clone();
-        }
-        if let Some(reason) = options.reason.as_ref().filter(|_| has_input(&checked, "agent_reason")) {
-            inputs["agent_reason"] = labels.reason(reason).into();
-        }
+        let reason = options.reason.as_ref().filter(|_| checked.has_input(HeldCallInputs::AGENT_REASON));
+        let inputs = HeldCallInputs {
+            call: labels.run_name(),
+            agent: checked.agent.clone(),
+            tool: path,
+            arguments: views::strict(&arguments).ok(),
+            digest,
+            destination: tool.destination.clone().filter(|_| checked.has_input(HeldCallInputs::DESTINATION)),
+            requester: checked.acts_for.clone().unwrap_or_default(),
+            agent_reason: reason.map(|reason| labels.reason(reason)),
+            ..HeldCallInputs::default()
+        };
         let session = match self.session_without_claim(&checked, tool) {
             Ok(session) => session,
             Err(reason) => return refuse(&reason),
@@ -132,7 +134,7 @@ impl Gateway {
             };
         self.metrics.count_call(&tool.server, if repeat == Repeat::No { "held" } else { "repeated" });
         let call = self.follow(agent, call, start + ANSWER_TIMEOUT, |state| state == State::Running).await;
-        let runs_url = checked["runsUrl"].as_str().unwrap_or_default();
+        let runs_url = &checked.runs_url;
         if options.accepts_task && call.state().is_open() && !repeat.is_unclear() {
             return CallToolResponse::Task(tasks::created(&call, runs_url));
         }
@@ -141,31 +143,32 @@ impl Gateway {
 
     pub(super) fn answer_of(&self, call: &HeldCall, runs_url: &str, repeat: Repeat) -> CallToolResult {
         let answer = call.answer(runs_url, repeat);
-        let [agent, tool] = ["agent", "tool"].map(|name| call.inputs()[name].as_str().unwrap_or_default());
+        let HeldCallInputs { agent, tool, .. } = call.inputs();
         self.links.add(agent, self.accepted.server_of(tool), &answer);
         answer
     }
 
     /// If a held call cannot name its session, it is made on the main connection. So the reads must use that one, too.
-    fn session_without_claim(&self, checked: &Value, tool: &Tool) -> Result<Option<Arc<Session>>, String> {
-        if has_sessions(checked) {
-            self.pool.session_of(checked["agent"].as_str().unwrap_or_default(), tool)
-        } else {
-            Ok(None)
-        }
+    fn session_without_claim(&self, checked: &CheckedCall, tool: &Tool) -> Result<Option<Arc<Session>>, String> {
+        if has_sessions(checked) { self.pool.session_of(&checked.agent, tool) } else { Ok(None) }
     }
 
-    pub(super) async fn reserve_read(&self, agent: &Agent, checked: &Value, tool: &Tool) -> Result<Slot<'_>, String> {
+    pub(super) async fn reserve_read(
+        &self,
+        agent: &Agent,
+        checked: &CheckedCall,
+        tool: &Tool,
+    ) -> Result<Slot<'_>, String> {
         let session = self.session_without_claim(checked, tool)?;
         if let Some(session) = &session {
-            let agent_id = checked["agent"].as_str().unwrap_or_default();
+            let agent_id = &checked.agent;
             let log = SessionLog { gateway: self, agent, agent_id, server: &tool.server };
             Box::pin(log.enter(session)).await.map_err(|error| replies::sentence(&error))?;
         }
         self.pool.reserve_read(tool, session.as_deref()).await
     }
 
-    async fn read(&self, agent: &Agent, checked: &Value, tool: &Tool, arguments: &Value) -> CallToolResult {
+    async fn read(&self, agent: &Agent, checked: &CheckedCall, tool: &Tool, arguments: &Value) -> CallToolResult {
         let mut may_retry = true;
         loop {
             let result = match self.reserve_read(agent, checked, tool).await {
@@ -175,7 +178,7 @@ impl Gateway {
             // A tool server that has restarted has lost its session. The second try has a new one.
             if result.outcome != Outcome::NotMade || result.pause.is_some() || !std::mem::take(&mut may_retry) {
                 let answer = replies::of_result(result);
-                self.links.add(checked["agent"].as_str().unwrap_or_default(), &tool.server, &answer);
+                self.links.add(&checked.agent, &tool.server, &answer);
                 return answer;
             }
         }
@@ -199,12 +202,10 @@ impl Gateway {
     /// For an id that an agent names. Also returns the start of the URL of its page.
     pub(super) async fn find_call(&self, agent: &Agent, id: &str) -> Result<(HeldCall, String), CallError> {
         let process = self.args.hold.as_deref().unwrap_or_default();
-        let about = self.cluster.call(Some(agent), "quorate_check_call", json!({ "process": process }), SHORT_TIMEOUT);
+        let about = self.cluster.check_call(Some(agent), json!({ "process": process }), SHORT_TIMEOUT);
         let unknown = "There is no held call with this id. Use the id in the answer “Not done yet”.";
         match tokio::try_join!(Box::pin(self.held_call(agent, id)), Box::pin(about)) {
-            Ok((call, about)) if call.process() == process => {
-                Ok((call, about["runsUrl"].as_str().unwrap_or_default().to_owned()))
-            }
+            Ok((call, about)) if call.process() == process => Ok((call, about.runs_url)),
             Err(error) if !error.is("not_found") => Err(error),
             Ok(_) | Err(_) => Err(refusal("not_found", unknown.to_owned())),
         }
@@ -212,17 +213,17 @@ impl Gateway {
 
     pub(super) async fn held_call(&self, agent: &Agent, id: &str) -> Result<HeldCall, CallError> {
         let mut call =
-            HeldCall::new(self.cluster.call(Some(agent), "get_run", json!({ "runId": id }), SHORT_TIMEOUT).await?);
+            HeldCall::new(self.cluster.read(Some(agent), "get_run", json!({ "runId": id }), SHORT_TIMEOUT).await?);
         if call.has_problem() || call.has_decision() {
             call.set_actions(&self.actions_of(agent, id).await?);
         }
         Ok(call)
     }
 
-    async fn actions_of(&self, agent: &Agent, id: &str) -> Result<Value, CallError> {
+    async fn actions_of(&self, agent: &Agent, id: &str) -> Result<Actions, CallError> {
         let read = ("resources/read", &json!({ "uri": format!("actions://{id}") }));
         let found = self.cluster.request(Some(agent), read, None, SHORT_TIMEOUT).await?;
-        Ok(exact::parse(found["contents"][0]["text"].as_str().unwrap_or_default()).unwrap_or_default())
+        Ok(views::lenient(&exact::parse(found["contents"][0]["text"].as_str().unwrap_or_default()).unwrap_or_default()))
     }
 
     /// The latest that is known of a call when `goes_on` ends, at the deadline, or when the gateway stops.

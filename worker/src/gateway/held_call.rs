@@ -2,8 +2,13 @@
 
 use std::time::SystemTime;
 
+use quorate_views::actions::{Action, Actions};
+use quorate_views::held_call::HeldCallInputs;
+use quorate_views::record::{Record, StepDecision};
+use quorate_views::run::{Ended, RunAnswer};
+use quorate_views::{Lenient, OrderedMap};
 use rmcp::model::{CallToolResult, MetaObject};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::decisions::Decisions;
@@ -11,6 +16,7 @@ use super::stored_answer;
 use crate::log::shorten;
 use crate::replies;
 use crate::tools::CallResult;
+use crate::views;
 
 pub const PROPOSE: &str = "propose";
 pub const APPROVE: &str = "approve";
@@ -53,13 +59,7 @@ pub struct Order<'a> {
     /// 0 if the process has no such input.
     pub position: u64,
     pub started_at: &'a str,
-    id: &'a str,
-}
-
-impl<'a> Order<'a> {
-    pub fn new(position: &Value, started_at: &'a str, id: &'a str) -> Self {
-        Self { position: position.as_u64().unwrap_or(0), started_at, id }
-    }
+    pub id: &'a str,
 }
 
 /// How a request relates to the held call that answers it.
@@ -79,67 +79,55 @@ impl Repeat {
     }
 }
 
-/// As the resource `actions://RUN` has it.
-#[derive(Clone, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Action {
-    state: ActionState,
-    result: Option<String>,
-    #[serde(default)]
-    result_cut: bool,
-}
+/// The fields of the output of the step `make`.
+pub const RESULT: &str = "result";
+pub const CONTENT: &str = "content";
 
-impl Action {
-    fn answer_text(&self) -> Option<String> {
-        let recorded = self.result.as_deref().filter(|text| !text.is_empty())?;
-        Some(match stored_answer::read_error(recorded) {
-            Some(answer) => CallResult::of_answer(answer).text,
-            None => stored_answer::shortened(recorded, self.result_cut, stored_answer::BYTES_MAX),
-        })
-    }
-}
-
-#[derive(Clone, Copy, PartialEq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum ActionState {
-    #[serde(alias = "not_made", alias = "expired")]
-    Open,
-    Failed,
-    #[serde(other)]
-    Other,
+fn answer_text(action: &Action) -> Option<String> {
+    let recorded = action.result.as_deref().filter(|text| !text.is_empty())?;
+    Some(match stored_answer::read_error(recorded) {
+        Some(answer) => CallResult::of_answer(answer).text,
+        None => stored_answer::shortened(recorded, action.result_cut, stored_answer::BYTES_MAX),
+    })
 }
 
 #[derive(Clone)]
 pub struct HeldCall {
-    /// The answer of `get_run`.
-    view: Value,
+    view: Box<RunAnswer>,
+    inputs: Box<HeldCallInputs>,
+    /// By the id of the step.
+    records: OrderedMap<Record>,
     /// Only of a call that [has a problem](Self::has_problem).
-    action: Option<Action>,
+    action: Option<Box<Action>>,
     pub decisions: Decisions,
 }
 
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
 impl HeldCall {
-    pub fn new(view: Value) -> Self {
-        Self { view, action: None, decisions: Decisions::default() }
+    pub fn new(view: RunAnswer) -> Self {
+        let data = view.data.get().unwrap_or_default();
+        let records = data.records().map(|(step, record)| (step.to_owned(), record)).collect();
+        let inputs = HeldCallInputs::read_lenient(&data.inputs);
+        Self { view: view.into(), inputs: inputs.into(), records, action: None, decisions: Decisions::default() }
     }
 
     /// Takes the resource `actions://RUN`.
-    pub fn set_actions(&mut self, actions: &Value) {
-        self.action = Action::deserialize(&actions["actions"][0]).ok().filter(|_| self.has_problem());
+    pub fn set_actions(&mut self, actions: &Actions) {
+        self.action = actions.actions.first().filter(|_| self.has_problem()).cloned().map(Box::new);
         self.decisions = Decisions::new(actions, self.records());
     }
 
     /// Whether a person has approved or rejected it. Until then, a correction has no effect.
     pub fn has_decision(&self) -> bool {
-        self.records().any(|record| record["decision"].is_string())
+        self.records().any(|record| record.decision.as_str().is_some())
     }
 
-    pub fn inputs(&self) -> &Value {
-        &self.view["data"]["inputs"]
+    pub fn inputs(&self) -> &HeldCallInputs {
+        &self.inputs
+    }
+
+    /// The arguments that the agent has asked for.
+    pub fn arguments(&self) -> Value {
+        views::to_value(self.inputs.arguments.clone())
     }
 
     /// Whether it was allowed, and has then gone to a person or has ended early.
@@ -148,28 +136,32 @@ impl HeldCall {
     }
 
     pub fn order(&self) -> Order<'_> {
-        Order::new(&self.inputs()["position"], text(&self.view["run"]["startedAt"]), self.id())
+        Order { position: self.inputs.position, started_at: &self.view.run.started_at, id: self.id() }
     }
 
-    fn action_is(&self, state: ActionState) -> bool {
-        self.action.as_ref().is_some_and(|action| action.state == state)
+    fn is_action_unsent(&self) -> bool {
+        self.action.as_ref().is_some_and(|action| matches!(&*action.state, "open" | "not_made" | "expired"))
+    }
+
+    fn has_action_failed(&self) -> bool {
+        self.action.as_ref().is_some_and(|action| action.state == "failed")
     }
 
     /// Whether it has gone to a person unsent, and belongs to another session than the agent's present one.
     pub fn is_stranded(&self, present_session: Option<&str>) -> bool {
-        let own = self.inputs()["session"].as_str();
-        self.action_is(ActionState::Open) && own.is_some() && own != present_session
+        let own = self.inputs.session.as_deref();
+        self.is_action_unsent() && own.is_some() && own != present_session
     }
 
     /// In RFC 3339, so that texts compare as times do.
     pub fn updated_at(&self) -> &str {
-        text(&self.view["run"]["updatedAt"])
+        &self.view.run.updated_at
     }
 
     /// A sentence for those who decide about a later call of the same agent.
     pub fn as_predecessor(&self) -> String {
         let fate = match self.state() {
-            State::Waiting if self.action_is(ActionState::Open) => "could not be made",
+            State::Waiting if self.is_action_unsent() => "could not be made",
             State::Waiting | State::Running => "comes first",
             State::Done if self.decisions.is_corrected() => "was made with a correction",
             State::Done => "is done",
@@ -179,59 +171,74 @@ impl HeldCall {
             State::Refused | State::NotMade => "was not made",
             State::Unknown => "has an unknown outcome",
         };
-        format!("An earlier call of this agent {fate}: {}, in the run {}.", text(&self.inputs()["call"]), self.id())
+        format!("An earlier call of this agent {fate}: {}, in the run {}.", self.inputs.call, self.id())
     }
 
     pub fn id(&self) -> &str {
-        text(&self.view["run"]["id"])
+        &self.view.run.id
     }
 
     pub fn process(&self) -> &str {
-        text(&self.view["run"]["process"])
+        &self.view.run.process
     }
 
     pub fn ended_at(&self) -> Option<SystemTime> {
-        humantime::parse_rfc3339(self.view["run"]["ended"]["at"].as_str()?).ok()
+        humantime::parse_rfc3339(&self.ended()?.at).ok()
     }
 
-    fn record(&self, step: &str) -> &Value {
-        &self.view["data"]["steps"][step]
+    fn ended(&self) -> Option<&Ended> {
+        self.view.run.ended.as_ref()
     }
 
-    fn records(&self) -> impl Iterator<Item = &Value> {
-        self.view["data"]["steps"].as_object().into_iter().flat_map(Map::values)
+    fn route(&self, step: &str) -> Option<&str> {
+        self.records.get(step)?.next.as_deref()
     }
 
-    fn rejection(&self) -> Option<&Value> {
-        self.records().find(|record| record["decision"] == "rejected")
+    fn summary(&self, step: &str) -> Option<&str> {
+        self.records.get(step)?.summary.as_deref()
+    }
+
+    /// A text in the output of the step `make`.
+    fn output(&self, field: &str) -> Option<&str> {
+        self.records.get(MAKE)?.output.as_ref()?.get(field)?.as_str()
+    }
+
+    fn records(&self) -> impl Iterator<Item = &Record> {
+        self.records.iter().map(|(_, record)| record)
+    }
+
+    /// The note of the rejection, if there is one.
+    fn rejection(&self) -> Option<&str> {
+        let record = self.records().find(|record| record.has_decision(StepDecision::Rejected))?;
+        Some(record.note.as_deref().unwrap_or_default())
     }
 
     fn has_reached_make(&self) -> bool {
-        let mut steps = self.view["steps"].as_array().into_iter().flatten();
-        steps.any(|step| step["id"] == MAKE && !step["state"].is_null())
+        self.view.steps.iter().any(|step| step.id == MAKE && step.state.is_some())
     }
 
     pub fn state(&self) -> State {
-        let has_item = self.view["workItems"].as_array().is_some_and(|items| !items.is_empty());
-        let run = &self.view["run"];
-        let is_final = run["ended"]["by"] == "server";
-        match self.record(MAKE)["next"].as_str() {
+        let has_item = !self.view.work_items.is_empty();
+        let run = &self.view.run;
+        let is_ended_by = |who: &str| self.ended().is_some_and(|ended| ended.by == who);
+        let is_final = is_ended_by("server");
+        match self.route(MAKE) {
             Some(NOT_MADE) => State::NotMade,
             Some(_) => State::Done,
-            None if (has_item || is_final) && self.action_is(ActionState::Failed) => State::Failed,
+            None if (has_item || is_final) && self.has_action_failed() => State::Failed,
             None if self.ended_at().is_none() && has_item => State::Waiting,
             None if self.ended_at().is_none() => State::Running,
-            None if self.has_reached_make() && !self.action_is(ActionState::Open) => State::Unknown,
-            None if run["state"] == "cancelled" && run["ended"]["by"] == run["startedBy"] => State::Withdrawn,
+            None if self.has_reached_make() && !self.is_action_unsent() => State::Unknown,
+            None if run.state == "cancelled" && is_ended_by(&run.started_by) => State::Withdrawn,
             None if self.rejection().is_some() => State::Rejected,
-            None if self.record(PROPOSE)["next"] == REFUSED => State::Refused,
+            None if self.route(PROPOSE) == Some(REFUSED) => State::Refused,
             None => State::NotMade,
         }
     }
 
     /// For the approver of the next run with the same call: the start of its title, and a sentence. Each replica must find the same words.
     pub fn for_approver(&self) -> (&'static str, String) {
-        let at = self.view["run"]["ended"]["at"].as_str().unwrap_or(text(&self.view["run"]["startedAt"]));
+        let at = self.ended().map_or(&self.view.run.started_at, |ended| &ended.at);
         let at = at.get(..16).unwrap_or_default().replace('T', " ");
         let place = format!("on {at} UTC, in the run {}.", self.id());
         match self.state() {
@@ -243,11 +250,11 @@ impl HeldCall {
                 (SECOND_TIME, format!("The same call may have been made before: {place}"))
             }
             // An earlier run of the chain can have had an effect.
-            _ if text(&self.inputs()["call"]).starts_with(SECOND_TIME) => {
-                (SECOND_TIME, text(&self.inputs()["earlier"]).lines().next().unwrap_or_default().to_owned())
+            _ if self.inputs.call.starts_with(SECOND_TIME) => {
+                (SECOND_TIME, self.inputs.earlier.lines().next().unwrap_or_default().to_owned())
             }
             State::Rejected => {
-                let note = shorten(self.rejection().map_or("", |record| text(&record["note"])), NOTE_CHARS);
+                let note = shorten(self.rejection().unwrap_or_default(), NOTE_CHARS);
                 ("Rejected before: ", format!("The same call was rejected before: {place} The reason was: {note}"))
             }
             State::Refused | State::Withdrawn | State::NotMade => {
@@ -300,7 +307,7 @@ impl HeldCall {
         if self.state() == State::Failed {
             return stored_answer::read_error(self.action.as_ref()?.result.as_deref()?);
         }
-        stored_answer::from_json(self.record(MAKE)["output"]["content"].as_str()?)
+        stored_answer::from_json(self.output(CONTENT)?)
     }
 
     /// `None` unless it is open.
@@ -325,11 +332,12 @@ impl HeldCall {
                 self.id()
             )
         };
-        let (made, ending) = (self.record(MAKE), text(&self.view["run"]["ended"]["note"]));
-        let tool_answer = self.action.as_ref().and_then(Action::answer_text);
+        let ending = self.ended().and_then(|ended| ended.note.as_deref()).unwrap_or_default();
+        let tool_answer = self.action.as_deref().and_then(answer_text);
         match state {
             State::Waiting if self.has_problem() => {
-                let note = text(&self.view["workItems"][0]["escalation"]["note"]);
+                let escalation = self.view.work_items.first().and_then(|item| item.escalation.as_ref());
+                let note = escalation.map_or("", |escalation| &escalation.note);
                 let details =
                     tool_answer.map_or_else(|| note.to_owned(), |answer| format!("The tool has answered: {answer}"));
                 format!("{}\n{details}", not_yet())
@@ -341,15 +349,14 @@ impl HeldCall {
                 that they do not need it."
                     .to_owned()
             }
-            State::Done => made["output"]["result"].as_str().unwrap_or(text(&made["summary"])).to_owned(),
+            State::Done => self.output(RESULT).or(self.summary(MAKE)).unwrap_or_default().to_owned(),
             State::Rejected => {
-                let note = self.rejection().map_or("", |record| text(&record["note"]));
+                let note = self.rejection().unwrap_or_default();
                 format!("The call was not made: a person has rejected it. Reason: {note}")
             }
-            State::Refused => format!("The call was not made. {}", text(&self.record(PROPOSE)["summary"])),
+            State::Refused => format!("The call was not made. {}", self.summary(PROPOSE).unwrap_or_default()),
             State::NotMade => {
-                let reason =
-                    made["summary"].as_str().map_or_else(|| format!("Its run has ended. {ending}"), str::to_owned);
+                let reason = self.summary(MAKE).map_or_else(|| format!("Its run has ended. {ending}"), str::to_owned);
                 format!("The call was not made. {}", reason.trim_end())
             }
             State::Unknown => {

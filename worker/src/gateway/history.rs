@@ -2,13 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
+use quorate_views::Lenient;
+use quorate_views::held_call::HeldCallInputs;
+use quorate_views::run::ListedRun;
+use quorate_views::server::ListAnswer;
 use serde_json::{Value, json};
 
 use super::Gateway;
 use super::cluster::{Agent, SHORT_TIMEOUT};
 use super::held_call::{NOT_MADE, Order, REFUSED};
-use crate::server::CallError;
+use crate::server::{CallError, invalid_result};
+use crate::views;
 
 /// Most searches end within the first page.
 const FIRST_PAGE_CALLS: usize = 10;
@@ -21,34 +25,25 @@ const OPEN_PAGES_MAX: usize = 50;
 /// In the order of a new run's states, so that a search misses none that moves on meanwhile.
 pub const OPEN_STATES: [&str; 2] = ["active", "waiting"];
 
-/// An item of `list_runs`. Its times are in RFC 3339, so they compare as texts.
-#[derive(Clone, Deserialize)]
-#[serde(rename_all = "camelCase")]
+/// The run of a held call in a list. Its arguments can be large, so they are not kept.
+#[derive(Clone)]
 pub struct Listed {
-    pub id: String,
-    state: String,
-    pub outcome: Option<String>,
-    started_at: String,
-    pub updated_at: String,
-    pub inputs: ListedInputs,
-}
-
-#[derive(Clone, Default, Deserialize)]
-#[serde(default)]
-pub struct ListedInputs {
-    pub tool: String,
-    pub digest: String,
-    pub session: Option<String>,
-    position: Value,
+    pub run: ListedRun,
+    pub inputs: HeldCallInputs,
 }
 
 impl Listed {
+    fn new(mut run: ListedRun) -> Self {
+        let inputs = HeldCallInputs::read_lenient(&run.inputs.take().unwrap_or_default());
+        Self { run, inputs: HeldCallInputs { arguments: None, ..inputs } }
+    }
+
     pub fn is_open(&self) -> bool {
-        OPEN_STATES.contains(&self.state.as_str())
+        OPEN_STATES.contains(&self.run.state.as_str())
     }
 
     pub fn may_have_effect(&self) -> bool {
-        !matches!(self.outcome.as_deref(), Some(REFUSED | NOT_MADE | "rejected"))
+        !matches!(self.run.outcome.as_deref(), Some(REFUSED | NOT_MADE | "rejected"))
     }
 
     pub fn position_after(last: Option<&Self>) -> u64 {
@@ -56,12 +51,10 @@ impl Listed {
     }
 
     pub fn order(&self) -> Order<'_> {
-        Order::new(&self.inputs.position, &self.started_at, &self.id)
+        Order { position: self.inputs.position, started_at: &self.run.started_at, id: &self.run.id }
     }
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub struct Page {
     pub items: Vec<Listed>,
     pub next_cursor: Option<String>,
@@ -89,8 +82,9 @@ impl History<'_> {
             filter["cursor"] = cursor.into();
         }
         let page = self.gateway.cluster.call(self.reader, "list_runs", filter, SHORT_TIMEOUT).await?;
-        serde_json::from_value(page)
-            .map_err(|error| CallError::Unavailable(format!("invalid result of list_runs: {error}")))
+        let ListAnswer { items, next_cursor } =
+            views::strict(&page).map_err(|error| invalid_result("list_runs", &error))?;
+        Ok(Page { items: items.into_iter().map(Listed::new).collect(), next_cursor })
     }
 
     pub async fn page_in_state(&self, state: &str, cursor: Option<String>) -> Result<Page, CallError> {
@@ -123,7 +117,7 @@ impl History<'_> {
                 return Ok(last);
             }
             let mut inputs = self.inputs.clone();
-            inputs["position"] = Listed::position_after(last.as_ref()).into();
+            inputs[HeldCallInputs::POSITION] = Listed::position_after(last.as_ref()).into();
             let page = History { inputs, ..*self }.page(json!({ "limit": FIRST_PAGE_CALLS }), None).await?;
             is_complete = page.items.is_empty() && page.next_cursor.is_none();
             last = page.last().or(last);
@@ -135,7 +129,7 @@ impl History<'_> {
     pub async fn open(&self) -> Result<BTreeMap<String, Listed>, CallError> {
         let mut open = BTreeMap::new();
         for state in OPEN_STATES {
-            open.extend(self.in_state(state).await?.into_iter().map(|call| (call.id.clone(), call)));
+            open.extend(self.in_state(state).await?.into_iter().map(|call| (call.run.id.clone(), call)));
         }
         Ok(open)
     }
@@ -152,7 +146,7 @@ impl History<'_> {
             let limit = if number == 0 { FIRST_PAGE_CALLS } else { PAGE_CALLS };
             let page = self.page(json!({ "limit": limit }), cursor).await?;
             let has_enough = page.items.iter().any(&is_enough);
-            calls.extend(page.items.into_iter().map(|call| (call.id.clone(), call)));
+            calls.extend(page.items.into_iter().map(|call| (call.run.id.clone(), call)));
             cursor = page.next_cursor;
             if has_enough || cursor.is_none() {
                 break;

@@ -8,18 +8,24 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use futures_util::future::try_join_all;
+use quorate_views::Lenient;
+use quorate_views::call_reply::CheckedCall;
+use quorate_views::held_call::HeldCallInputs;
+use quorate_views::run::ListedRun;
+use quorate_views::server::ListAnswer;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::Gateway;
 use super::cluster::{Agent, SHORT_TIMEOUT};
-use super::held::{digest, has_input};
+use super::held::digest;
 use super::held_call::{DONE, HeldCall, Repeat, SECOND_TIME, State};
 use super::history::{History, Listed};
 use super::session_log::SessionLog;
 use super::sessions::Session;
 use crate::server::{CallError, Refusal};
 use crate::tools::Tool;
+use crate::views;
 
 /// How often a start is tried after another replica has added to the chain.
 const ROUNDS_MAX: usize = 3;
@@ -37,12 +43,11 @@ pub struct Holding<'a> {
     pub process: &'a str,
     pub tool: &'a Tool,
     /// The inputs of its run that do not depend on other calls.
-    pub inputs: Value,
+    pub inputs: HeldCallInputs,
     /// The id of the call after which the agent wants a second effect.
     pub again: Option<&'a str>,
     pub session: Option<Arc<Session>>,
-    /// The answer of `quorate_check_call`.
-    pub checked: &'a Value,
+    pub checked: &'a CheckedCall,
     pub asked_at: Instant,
 }
 
@@ -73,8 +78,12 @@ fn is_reordered(one: &Value, other: &Value) -> bool {
 
 impl Holding<'_> {
     pub async fn find_or_start(&self) -> Result<(HeldCall, Repeat), CallError> {
-        let agent = self.inputs["agent"].as_str().unwrap_or_default();
-        let history = History { gateway: self.gateway, reader: Some(self.agent), inputs: json!({ "agent": agent }) };
+        let agent = &self.inputs.agent;
+        let history = History {
+            gateway: self.gateway,
+            reader: Some(self.agent),
+            inputs: json!({ HeldCallInputs::AGENT: agent }),
+        };
         let limit = self.gateway.args.max_held;
         let mut rounds_left = ROUNDS_MAX;
         loop {
@@ -107,14 +116,14 @@ impl Holding<'_> {
     }
 
     fn is_other_write(&self, call: &Listed) -> bool {
-        self.inputs["digest"] != call.inputs.digest && call.may_have_effect()
+        self.inputs.digest != call.inputs.digest && call.may_have_effect()
     }
 
     fn meaning(&self, last: &HeldCall, latest: &[Listed]) -> Meaning {
         if !self.is_recent(last) {
             return if self.again.is_some() { Meaning::SecondCall } else { Meaning::New };
         }
-        let destinations = last.inputs().get("destination").zip(self.inputs.get("destination"));
+        let destinations = last.inputs().destination.as_ref().zip(self.inputs.destination.as_ref());
         let has_moved = destinations.is_some_and(|(earlier, own)| earlier != own);
         if has_moved
             || self.again == Some(last.id())
@@ -123,7 +132,10 @@ impl Holding<'_> {
             return Meaning::SecondCall;
         }
         let is_open = last.state().is_open();
-        if is_open && self.again.is_none() && is_reordered(&last.inputs()["arguments"], &self.inputs["arguments"]) {
+        if is_open
+            && self.again.is_none()
+            && is_reordered(&last.arguments(), &views::to_value(self.inputs.arguments.clone()))
+        {
             return Meaning::Repeat(Repeat::Reordered);
         }
         // A write to any server counts: after a new file, `git add .` has a new effect.
@@ -142,52 +154,53 @@ impl Holding<'_> {
         let age = last.ended_at().map(|at| SystemTime::now().duration_since(at).unwrap_or_default());
         let mut window = self.gateway.args.repeat_window;
         // A refused second call stands for the first one, too.
-        if last.state() == State::Refused && last.inputs()["again"] != true {
+        if last.state() == State::Refused && !last.inputs().again {
             window = window.min(REFUSAL_WINDOW);
         }
         age.is_none_or(|age| age < window)
     }
 
-    async fn call(&self, tool: &str, arguments: Value) -> Result<Value, CallError> {
-        self.gateway.cluster.call(Some(self.agent), tool, arguments, SHORT_TIMEOUT).await
+    async fn call<T: Lenient>(&self, tool: &str, arguments: Value) -> Result<T, CallError> {
+        self.gateway.cluster.read(Some(self.agent), tool, arguments, SHORT_TIMEOUT).await
     }
 
     async fn last(&self) -> Result<Option<HeldCall>, CallError> {
-        let filter = json!({ "process": self.process, "inputs": { "digest": self.inputs["digest"] }, "limit": 1 });
-        let page = self.call("list_runs", filter).await?;
-        match page["items"][0]["id"].as_str() {
-            Some(id) => self.gateway.held_call(self.agent, id).await.map(Some),
+        let filter =
+            json!({ "process": self.process, "inputs": { HeldCallInputs::DIGEST: self.inputs.digest }, "limit": 1 });
+        let page: ListAnswer<ListedRun> = self.call("list_runs", filter).await?;
+        match page.items.first() {
+            Some(run) => self.gateway.held_call(self.agent, &run.id).await.map(Some),
             // A shard has not answered, and may have the run.
-            None if page["nextCursor"].is_string() => Err(CallError::Unavailable("a shard does not answer".to_owned())),
+            None if page.next_cursor.is_some() => Err(CallError::Unavailable("a shard does not answer".to_owned())),
             None => Ok(None),
         }
     }
 
     /// An agent that is told "40, and not 48" may then ask for 40. That has another digest, but would be a second effect.
     async fn corrected_to_same(&self, latest: &[Listed]) -> Result<Option<HeldCall>, CallError> {
-        if self.checked["correctable"][0].is_null() {
+        if self.checked.correctable.as_ref().is_none_or(Vec::is_empty) {
             return Ok(None);
         }
-        let [agent, tool] = ["agent", "tool"].map(|name| self.inputs[name].as_str().unwrap_or_default());
+        let HeldCallInputs { agent, tool, .. } = &self.inputs;
         let others =
-            latest.iter().take(CORRECTED_MAX).filter(|call| call.inputs.tool == tool && self.is_other_write(call));
-        let reads: Vec<_> = others.map(|call| self.gateway.held_call(self.agent, &call.id)).collect();
+            latest.iter().take(CORRECTED_MAX).filter(|call| call.inputs.tool == *tool && self.is_other_write(call));
+        let reads: Vec<_> = others.map(|call| self.gateway.held_call(self.agent, &call.run.id)).collect();
         let is_same = |call: &HeldCall| {
-            let arguments = call.decisions.corrected(&call.inputs()["arguments"]);
-            self.is_recent(call) && digest(agent, tool, &arguments).as_deref() == self.inputs["digest"].as_str()
+            let arguments = call.decisions.corrected(&call.arguments());
+            self.is_recent(call) && digest(agent, tool, &arguments).as_ref() == Some(&self.inputs.digest)
         };
         Ok(try_join_all(reads).await?.into_iter().find(is_same))
     }
 
-    async fn bind_to_session(&self, inputs: &mut Value) -> Result<(), CallError> {
+    async fn bind_to_session(&self, inputs: &mut HeldCallInputs) -> Result<(), CallError> {
         let Some(session) = &self.session else { return Ok(()) };
-        let agent_id = self.inputs["agent"].as_str().unwrap_or_default();
+        let agent_id = &self.inputs.agent;
         let log = SessionLog { gateway: self.gateway, agent: self.agent, agent_id, server: &self.tool.server };
         Box::pin(log.enter(session)).await?;
         session.check_write(&self.tool.server, self.asked_at).map_err(|reason| refusal("new_session", reason))?;
         session.keep_for_held_call();
-        inputs["session"] = session.id.as_str().into();
-        inputs["replica"] = self.gateway.replica.as_str().into();
+        inputs.session = Some(session.id.clone());
+        inputs.replica = Some(self.gateway.replica.clone());
         Ok(())
     }
 
@@ -203,28 +216,27 @@ impl Holding<'_> {
         });
         let about_same: Vec<_> = about_corrected.into_iter().chain(last.map(HeldCall::for_approver)).collect();
         if let Some((warning, _)) = about_same.first() {
-            inputs["call"] = format!("{warning}{}", inputs["call"].as_str().unwrap_or_default()).into();
+            inputs.call.insert_str(0, warning);
         }
         let mut earlier: Vec<_> = about_same.into_iter().map(|(_, sentence)| sentence).collect();
         if let Some(previous) = latest.first()
-            && previous.outcome.as_deref() != Some(DONE)
-            && self.inputs["digest"] != previous.inputs.digest
+            && previous.run.outcome.as_deref() != Some(DONE)
+            && self.inputs.digest != previous.inputs.digest
         {
-            earlier.push(self.gateway.held_call(self.agent, &previous.id).await?.as_predecessor());
+            earlier.push(self.gateway.held_call(self.agent, &previous.run.id).await?.as_predecessor());
         }
-        if !earlier.is_empty() {
-            inputs["earlier"] = earlier.join("\n").into();
+        inputs.earlier = earlier.join("\n");
+        inputs.again = meaning == Meaning::SecondCall || corrected.is_some();
+        if self.checked.has_input(HeldCallInputs::POSITION) {
+            inputs.position = Listed::position_after(latest.first());
         }
-        if meaning == Meaning::SecondCall || corrected.is_some() {
-            inputs["again"] = true.into();
-        }
-        if has_input(self.checked, "position") {
-            inputs["position"] = Listed::position_after(latest.first()).into();
-        }
-        let digest = self.inputs["digest"].as_str().unwrap_or_default();
+        let digest = &self.inputs.digest;
         let request = format!("held-{digest}-{}", last.map_or("first", HeldCall::id));
-        self.call("start_run", json!({ "process": self.process, "inputs": inputs, "requestId": request }))
-            .await
-            .map(HeldCall::new)
+        self.call(
+            "start_run",
+            json!({ "process": self.process, "inputs": views::to_value(inputs), "requestId": request }),
+        )
+        .await
+        .map(HeldCall::new)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use quorate_views::call_reply::CheckedCall;
 use serde_json::{Map, Value, json};
 
 use super::Gateway;
@@ -24,10 +25,6 @@ pub struct Labels<'a> {
     correctable: Vec<String>,
 }
 
-fn pointers(list: &Value) -> Vec<String> {
-    list.as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
-}
-
 /// A text as it is, or a number with all its digits.
 fn plain_text(value: &Value) -> Option<String> {
     let json = (value.is_string() || value.is_number()).then(|| exact::to_string(value))?;
@@ -47,17 +44,17 @@ impl Gateway {
     pub(super) async fn labels<'a>(
         &self,
         agent: &Agent,
-        checked: &Value,
+        checked: &CheckedCall,
         tool: &'a Tool,
         arguments: &'a Value,
     ) -> Result<Labels<'a>, String> {
         let places = if !definition::marks_secrets(tool) {
-            pointers(&checked["secrets"])
-        } else if checked["secrets"].is_array() {
+            checked.secrets.clone().unwrap_or_default()
+        } else if checked.secrets.is_some() {
             let mut question = json!({ "process": self.args.hold, "tool": tool.path(), "arguments": arguments });
             question["definition"] = definition::of(tool)?;
-            let answer = self.cluster.call(Some(agent), "quorate_check_call", question, SHORT_TIMEOUT).await;
-            pointers(&answer.map_err(|error| replies::sentence(&error))?["secrets"])
+            let answer = self.cluster.check_call(Some(agent), question, SHORT_TIMEOUT).await;
+            answer.map_err(|error| replies::sentence(&error))?.secrets.unwrap_or_default()
         } else {
             // Below feature level 6, the cluster cannot tell which arguments are secret. The empty pointer means all.
             vec![String::new()]
@@ -65,7 +62,7 @@ impl Gateway {
         let mut secrets: Vec<_> =
             places.iter().filter_map(|place| arguments.pointer(place)).flat_map(texts_in).collect();
         secrets.sort_by_key(|secret| Reverse(secret.len()));
-        Ok(Labels { tool, arguments, secrets, correctable: pointers(&checked["correctable"]) })
+        Ok(Labels { tool, arguments, secrets, correctable: checked.correctable.clone().unwrap_or_default() })
     }
 }
 

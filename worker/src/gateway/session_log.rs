@@ -4,6 +4,8 @@
 //! is not of its own session, and adds one. The second has seen the record of the first, so it refuses the write once.
 //! A record is a run of the process in `--hold` that ends at once.
 
+use agentprocess::json::Object;
+use quorate_views::held_call::HeldCallInputs;
 use serde_json::{Value, json};
 
 use super::cluster::{Agent, SHORT_TIMEOUT};
@@ -11,12 +13,13 @@ use super::history::{History, Listed};
 use super::sessions::Session;
 use super::{Gateway, held};
 use crate::server::{CallError, request_id};
+use crate::views;
 
 /// The digest of a call has only hexadecimal digits.
 const DIGEST_PREFIX: &str = "session-";
 
-pub fn is_record(inputs: &Value) -> bool {
-    inputs["digest"].as_str().is_some_and(|digest| digest.starts_with(DIGEST_PREFIX))
+pub fn is_record(inputs: &HeldCallInputs) -> bool {
+    inputs.digest.starts_with(DIGEST_PREFIX)
 }
 
 /// The records of one agent and one tool server.
@@ -32,7 +35,7 @@ impl SessionLog<'_> {
     pub async fn enter(&self, session: &Session) -> Result<(), CallError> {
         let Self { gateway, agent, agent_id, server } = *self;
         let digest = format!("{DIGEST_PREFIX}{}", held::digest(agent_id, server, &Value::Null).unwrap_or_default());
-        let records = History { gateway, reader: Some(agent), inputs: json!({ "digest": digest }) };
+        let records = History { gateway, reader: Some(agent), inputs: json!({ HeldCallInputs::DIGEST: digest }) };
         let is_own = |record: &Listed| record.inputs.session.as_ref() == Some(&session.id);
         if records.last().await?.as_ref().is_some_and(is_own) {
             return Ok(());
@@ -46,15 +49,16 @@ impl SessionLog<'_> {
             Some(_) => session.note_use_of_another(),
             None => (),
         }
-        let inputs = json!({
-            "call": format!("Session with {server}"),
+        let inputs = views::to_value(HeldCallInputs {
+            call: format!("Session with {server}"),
             // The id alone would put it among the agent's calls.
-            "agent": format!("session of {agent_id}"),
-            "tool": server,
-            "arguments": {},
-            "digest": digest,
-            "session": session.id,
-            "position": Listed::position_after(last.as_ref()),
+            agent: format!("session of {agent_id}"),
+            tool: server.to_owned(),
+            arguments: Some(Object::new()),
+            digest,
+            session: Some(session.id.clone()),
+            position: Listed::position_after(last.as_ref()),
+            ..HeldCallInputs::default()
         });
         let start = json!({ "process": gateway.args.hold, "inputs": inputs, "requestId": request_id("session") });
         gateway.cluster.call(Some(agent), "start_run", start, SHORT_TIMEOUT).await.map(drop)

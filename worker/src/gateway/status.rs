@@ -8,6 +8,7 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::routing::get;
+use quorate_views::server::DescribeAnswer;
 use serde_json::json;
 use tokio::time::sleep;
 
@@ -60,8 +61,8 @@ impl Gateway {
     }
 
     async fn ask_cluster(&self) -> Result<Status, CallError> {
-        let described = self.cluster.call(None, "describe", json!({}), SHORT_TIMEOUT).await?;
-        let has = |name: &str| described["profiles"].as_array().is_some_and(|profiles| profiles.contains(&name.into()));
+        let described: DescribeAnswer = self.cluster.read(None, "describe", json!({}), SHORT_TIMEOUT).await?;
+        let has = |name: &str| described.profiles.iter().any(|profile| profile == name);
         if has(COPY_PROFILE) && !self.args.connection.allow_copy {
             return Ok(Status::Unavailable(COPY_REFUSAL.to_owned()));
         }
@@ -71,22 +72,21 @@ impl Gateway {
             )));
         }
         let Some(process) = &self.args.hold else { return Ok(Status::Ready) };
-        let about =
-            match self.cluster.call(None, "quorate_check_call", json!({ "process": process }), SHORT_TIMEOUT).await {
-                Err(error) if error.is("not_found") => {
-                    return Ok(Status::CannotHold(format!(
-                        "--hold {process}: No such process. Publish it: quorate process apply {process}"
-                    )));
-                }
-                about => about?,
-            };
-        if about["steps"].as_array().is_some_and(|own| own.contains(&PROPOSE.into()) && own.contains(&MAKE.into())) {
+        let about = match self.cluster.check_call(None, json!({ "process": process }), SHORT_TIMEOUT).await {
+            Err(error) if error.is("not_found") => {
+                return Ok(Status::CannotHold(format!(
+                    "--hold {process}: No such process. Publish it: quorate process apply {process}"
+                )));
+            }
+            about => about?,
+        };
+        if about.steps.contains(&PROPOSE.into()) && about.steps.contains(&MAKE.into()) {
             return Ok(Status::Ready);
         }
         Ok(Status::CannotHold(format!(
             "--hold {process}: The gateway's token is that of {}, which gets no steps {PROPOSE} and {MAKE} there. Give --token-file the \
              key of the agent that access.agents names.",
-            about["agent"].as_str().unwrap_or_default()
+            about.agent
         )))
     }
 
@@ -95,7 +95,7 @@ impl Gateway {
         if servers.is_empty() {
             return;
         }
-        let about = self.cluster.call(None, "quorate_check_call", json!({ "process": process }), SHORT_TIMEOUT).await;
+        let about = self.cluster.check_call(None, json!({ "process": process }), SHORT_TIMEOUT).await;
         if about.is_ok_and(|about| !has_sessions(&about)) {
             log!(
                 "Warning: all agents share the state of {servers}, and a held call can be made in another session. Add the optional \

@@ -5,12 +5,19 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_views::Lenient;
+use quorate_views::actions::Actions;
+use quorate_views::claim::{ClaimAnswer, TakeAnswer};
+use quorate_views::held_call::HeldCallInputs;
+use quorate_views::objection::Reason;
+use quorate_views::run::RunAnswer;
+use quorate_views::work_item::ReadyItem;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
 use super::claim::Claim;
-use super::held_call::{APPROVE, DONE, MAKE, NOT_MADE, PROPOSE, REFUSED, SESSION_RECORDED};
+use super::held_call::{APPROVE, CONTENT, DONE, MAKE, NOT_MADE, PROPOSE, REFUSED, RESULT, SESSION_RECORDED};
 use super::history::History;
 use super::turn::{NOTE_CHARS, Turn, waiting_note};
 use super::{Gateway, held, session_log, stored_answer};
@@ -19,7 +26,7 @@ use crate::log::{log, shorten};
 use crate::replies;
 use crate::server::{CALL_TIMEOUT, CallError, request_id};
 use crate::tools::{Call, CallResult, Called, Caller, Holder, Outcome};
-use crate::verdict;
+use crate::{verdict, views};
 
 /// The limits of the tool servers apply, too.
 const STEPS_MAX: usize = 1000;
@@ -48,8 +55,8 @@ impl Gateway {
                     "processes": [process], "steps": [PROPOSE, MAKE], "waitSeconds": TAKE_WAIT_S, "requestId": request_id("take"),
                 });
                 match self.cluster.call(None, "quorate_take", arguments, TAKE_TIMEOUT).await {
-                    Ok(mut answer) if answer["claim"].is_object() => {
-                        let (gateway, taken) = (self.clone(), answer["claim"].take());
+                    Ok(mut answer) if answer[TakeAnswer::CLAIM].is_object() => {
+                        let (gateway, taken) = (self.clone(), answer[TakeAnswer::CLAIM].take());
                         self.calls.spawn(async move {
                             Box::pin(gateway.do_step(&taken)).await;
                             drop(slot);
@@ -66,7 +73,7 @@ impl Gateway {
 
     /// Claims the approved calls of this replica's sessions, which other replicas have given back. Returns when the gateway stops.
     pub(super) async fn claim_steps_of_sessions(self: Arc<Self>) {
-        let own = History { gateway: &self, reader: None, inputs: json!({ "replica": self.replica }) };
+        let own = History { gateway: &self, reader: None, inputs: json!({ HeldCallInputs::REPLICA: self.replica }) };
         let mut claimed_at = HashMap::<String, Instant>::new();
         let claim = async {
             loop {
@@ -76,12 +83,12 @@ impl Gateway {
                 }
                 claimed_at.retain(|_, at| at.elapsed() < RECLAIM_PAUSE);
                 for call in own.in_state("active").await.unwrap_or_default() {
-                    if claimed_at.contains_key(&call.id) {
+                    if claimed_at.contains_key(&call.run.id) {
                         continue;
                     }
-                    let step = json!({ "runId": call.id, "stepId": MAKE, "requestId": request_id(&call.id) });
+                    let step = json!({ "runId": call.run.id, "stepId": MAKE, "requestId": request_id(&call.run.id) });
                     if let Ok(taken) = self.cluster.call(None, "claim", step, CALL_TIMEOUT).await {
-                        claimed_at.insert(call.id, Instant::now());
+                        claimed_at.insert(call.run.id, Instant::now());
                         let gateway = self.clone();
                         self.calls.spawn(async move { Box::pin(gateway.do_step(&taken)).await });
                     }
@@ -91,12 +98,14 @@ impl Gateway {
         self.stopping.run_until_cancelled(claim).await;
     }
 
-    async fn do_step(&self, taken: &Value) {
-        let claim = match Claim::open(self, None, taken["token"].as_str().unwrap_or_default()).await {
+    async fn do_step(&self, answer: &Value) {
+        let taken: &ClaimAnswer = &views::lenient(answer);
+        let claim = match Claim::open(self, None, &taken.token).await {
             Ok(claim) => claim,
-            Err(error) => return log!("{} {}: {error}", taken["runId"], taken["stepId"]),
+            Err(error) => return log!("{} {}: {error}", answer[ReadyItem::RUN_ID], answer[ReadyItem::STEP_ID]),
         };
-        let step = Step { gateway: self, claim: &claim, caller: claim.caller(), inputs: &taken["data"]["inputs"] };
+        let inputs = &HeldCallInputs::read_lenient(&taken.data.get().unwrap_or_default().inputs);
+        let step = Step { gateway: self, claim: &claim, caller: claim.caller(), inputs };
         let work = async {
             let done = if claim.place.step == MAKE {
                 step.make(taken).await
@@ -109,7 +118,7 @@ impl Gateway {
                 Ok(route) => Ok(format!("next is {route}")),
                 Err(Failure::Lost(error)) => Err(error),
                 Err(Failure::Temporary { note, pause }) => {
-                    let waited = Duration::from_secs(taken["extensions"]["givenBack"]["seconds"].as_u64().unwrap_or(0));
+                    let waited = Duration::from_secs(taken.given_back().seconds);
                     step.give_back(&note, verdict::pause(waited, pause)).await
                 }
                 Err(failure) => step.escalate(&replies::explain(failure)).await,
@@ -123,31 +132,31 @@ struct Step<'a> {
     gateway: &'a Gateway,
     claim: &'a Claim<'a>,
     caller: Caller<'a>,
-    inputs: &'a Value,
+    inputs: &'a HeldCallInputs,
 }
 
 /// Each function returns the route that it has taken.
 impl Step<'_> {
     async fn propose(&self) -> Result<&str, Failure> {
-        let [agent, tool, earlier] =
-            ["agent", "tool", "earlier"].map(|name| self.inputs[name].as_str().unwrap_or_default());
+        let HeldCallInputs { agent, tool, earlier, .. } = self.inputs;
         if let Some(reason) = self.refusal(agent, tool).await? {
             return self.submit(REFUSED, &reason, json!({})).await;
         }
-        let is_again = self.inputs["again"] == true;
+        let is_again = self.inputs.again;
         let wish = if is_again { "asks for a second call of" } else { "asks to call" };
         let facts = format!("The agent {agent} {wish} {tool}. {earlier}");
-        let summary = match self.inputs["agent_reason"].as_str() {
+        let summary = match &self.inputs.agent_reason {
             Some(reason) => {
                 format!("{}\nThe rest is the agent's own reason, which nobody has checked: {reason}", facts.trim_end())
             }
             None => facts,
         };
-        let reasons = self.claim.read("quorate_actions").await.map_err(Failure::Lost)?["reasons"].take();
-        let needed: Vec<_> = reasons.as_array().into_iter().flatten().map(|reason| &reason["approval"]).collect();
+        let mut answer = self.claim.read("quorate_actions").await.map_err(Failure::Lost)?;
+        let reasons = answer[Actions::REASONS].take();
+        let needed: Vec<Reason> = reasons.as_array().into_iter().flatten().map(views::lenient).collect();
         let mut approvals = self.caller.rules.approvals(tool);
         approvals.sort_by_key(|id| {
-            (needed.iter().position(|own| own.as_str() == Some(id)).unwrap_or(usize::MAX), *id != APPROVE)
+            (needed.iter().position(|own| own.approval == *id).unwrap_or(usize::MAX), *id != APPROVE)
         });
         let last = approvals.pop().unwrap_or(APPROVE);
         let without_person = (!is_again && reasons == json!([])).then_some(MAKE);
@@ -163,11 +172,16 @@ impl Step<'_> {
 
     /// Proposes the call, or returns why not.
     async fn refusal(&self, agent: &str, path: &str) -> Result<Option<String>, Failure> {
-        let run = self.gateway.cluster.call(None, "get_run", json!({ "runId": self.claim.place.run }), CALL_TIMEOUT);
-        let arguments = self.inputs["arguments"].clone();
+        let run = self.gateway.cluster.read::<RunAnswer>(
+            None,
+            "get_run",
+            json!({ "runId": self.claim.place.run }),
+            CALL_TIMEOUT,
+        );
+        let arguments = views::to_value(self.inputs.arguments.clone());
         // The approver relies on who asks, and on being told of an earlier call.
-        if run.await.map_err(Failure::Lost)?["run"]["startedBy"] != agent
-            || held::digest(agent, path, &arguments).as_deref() != self.inputs["digest"].as_str()
+        if run.await.map_err(Failure::Lost)?.run.started_by != agent
+            || held::digest(agent, path, &arguments).as_ref() != Some(&self.inputs.digest)
         {
             return Ok(Some("Only a gateway starts runs of this process, for the call of an agent.".to_owned()));
         }
@@ -180,7 +194,7 @@ impl Step<'_> {
         }
         let mut tool = self.gateway.pool.locate(tool);
         // The replica that was asked can have another file.
-        tool.destination = self.inputs["destination"].as_str().map(str::to_owned).or(tool.destination);
+        tool.destination = self.inputs.destination.clone().or(tool.destination);
         let call = Call { tool: path, arguments, may_write: true, listed: Some(&tool) };
         match self.caller.call(call, async |_| CallResult::new(Outcome::NotMade, "")).await {
             Ok(Called::Proposed(_)) => Ok(None),
@@ -201,24 +215,24 @@ impl Step<'_> {
         }
     }
 
-    async fn make(&self, taken: &Value) -> Result<&'static str, Failure> {
-        let turn = Turn { gateway: self.gateway, claim: self.claim, taken };
+    async fn make(&self, taken: &ClaimAnswer) -> Result<&'static str, Failure> {
+        let turn = Turn { gateway: self.gateway, claim: self.claim, taken, inputs: self.inputs };
         for action in &self.caller.open_actions() {
             Box::pin(turn.make(action, &self.caller)).await?;
         }
         let actions = self.caller.list_actions().await?;
-        let Some(done) = actions.iter().find(|action| action["state"] == "done") else {
+        let Some(done) = actions.iter().map(|listed| &listed.view).find(|action| action.state == "done") else {
             return self.submit(NOT_MADE, "A person has skipped it.", json!({})).await;
         };
-        let (summary, result) = ("The call was made.", done["result"].as_str().unwrap_or_default());
-        let with_result =
-            |bytes_max| json!({ "result": stored_answer::shortened(result, done["resultCut"] == true, bytes_max) });
+        let (summary, result) = ("The call was made.", done.result.as_deref().unwrap_or_default());
+        let with_result = |bytes_max| json!({ RESULT: stored_answer::shortened(result, done.result_cut, bytes_max) });
         let content = self.caller.take_last_answer().and_then(|answer| stored_answer::to_json(&answer));
         let content = content.filter(|json| json.len() <= CONTENT_BYTES_MAX);
         // The process of 0.4.0 has no such output.
-        if let Some(content) = content.filter(|_| !taken["step"]["output"]["content"].is_null()) {
+        let has_output = taken.step.output.as_ref().is_some_and(|fields| fields.get(CONTENT).is_some());
+        if let Some(content) = content.filter(|_| has_output) {
             let mut output = with_result(stored_answer::BYTES_MAX);
-            output["content"] = content.into();
+            output[CONTENT] = content.into();
             match self.submit(DONE, summary, output).await {
                 Err(Failure::Escalate(_)) => (),
                 submitted => return submitted,
@@ -238,7 +252,7 @@ impl Step<'_> {
             NOT_MADE => "The call was skipped.",
             SESSION_RECORDED => "The run has no call.",
             DONE => "The call has happened.",
-            _ if self.inputs["again"] == true => "A second call always needs the approval.",
+            _ if self.inputs.again => "A second call always needs the approval.",
             _ => "The rules need the approval.",
         };
         let summary = shorten(summary, SUMMARY_CHARS);

@@ -6,7 +6,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use quorate_views::claim::ClaimAnswer;
+use quorate_views::held_call::HeldCallInputs;
+use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::Gateway;
@@ -38,7 +40,8 @@ pub struct Turn<'a> {
     pub gateway: &'a Gateway,
     pub claim: &'a Claim<'a>,
     /// The claim of the step `make`, as the cluster has given it.
-    pub taken: &'a Value,
+    pub taken: &'a ClaimAnswer,
+    pub inputs: &'a HeldCallInputs,
 }
 
 /// What the earlier calls mean for this one.
@@ -59,10 +62,6 @@ fn try_later(error: &CallError) -> Failure {
 }
 
 impl Turn<'_> {
-    fn input(&self, name: &str) -> Option<&str> {
-        self.taken["data"]["inputs"][name].as_str()
-    }
-
     pub async fn make(&self, action: &OpenAction, caller: &Caller<'_>) -> Result<(), Failure> {
         let start = Instant::now();
         if caller.rules.follow_settlement() {
@@ -88,12 +87,12 @@ impl Turn<'_> {
 
     /// `None` if any replica can make the call.
     async fn session(&self) -> Result<Option<Arc<Session>>, Failure> {
-        let Some(id) = self.input("session") else { return Ok(None) };
+        let Some(id) = self.inputs.session.as_deref() else { return Ok(None) };
         if let Some(session) = self.gateway.pool.sessions().into_iter().find(|session| session.id == id) {
             return Ok(Some(session));
         }
-        let handovers = self.taken["extensions"]["givenBack"]["count"].as_u64().unwrap_or(0);
-        if self.input("replica") == Some(&self.gateway.replica) || handovers >= HANDOVERS_MAX {
+        let handovers = self.taken.given_back().count;
+        if self.inputs.replica.as_ref() == Some(&self.gateway.replica) || handovers >= HANDOVERS_MAX {
             self.end_run(SESSION_ENDED).await?;
             return Err(Failure::Escalate(format!("{SESSION_ENDED}\nA person ends this run as failed.")));
         }
@@ -113,13 +112,17 @@ impl Turn<'_> {
     /// The agent goes on after an error. “It did not happen” says nothing about whether the call still fits what came after it.
     async fn check_later_calls(&self) -> Result<(), Failure> {
         let own = self.read(&self.claim.place.run).await.map_err(|error| try_later(&error))?;
-        let is_later = |call: &Listed| call.order() > own.order() && call.outcome.as_deref() == Some(DONE);
-        let history = History { gateway: self.gateway, reader: None, inputs: json!({ "agent": self.input("agent") }) };
-        let calls = history.latest(PAGES_MAX, |call| is_later(call) || call.id == own.id()).await;
+        let is_later = |call: &Listed| call.order() > own.order() && call.run.outcome.as_deref() == Some(DONE);
+        let history = History {
+            gateway: self.gateway,
+            reader: None,
+            inputs: json!({ HeldCallInputs::AGENT: self.inputs.agent }),
+        };
+        let calls = history.latest(PAGES_MAX, |call| is_later(call) || call.run.id == own.id()).await;
         match calls.map_err(|error| try_later(&error))?.into_iter().find(is_later) {
             Some(later) => Err(Failure::Escalate(format!(
                 "This call could undo later calls of its agent.\nThe latest one that is done is in the run {}.\n{CHOICES}",
-                later.id
+                later.run.id
             ))),
             None => Ok(()),
         }
@@ -175,12 +178,12 @@ impl Turn<'_> {
 
     fn has_same_server(&self, tool: &str) -> bool {
         let accepted = &self.gateway.accepted;
-        accepted.server_of(tool) == accepted.server_of(self.input("tool").unwrap_or_default())
+        accepted.server_of(tool) == accepted.server_of(&self.inputs.tool)
     }
 
     fn is_undecided(&self, call: &HeldCall) -> bool {
-        let has_same_server = self.has_same_server(call.inputs()["tool"].as_str().unwrap_or_default());
-        let is_stranded = has_same_server && call.is_stranded(self.input("session"));
+        let has_same_server = self.has_same_server(&call.inputs().tool);
+        let is_stranded = has_same_server && call.is_stranded(self.inputs.session.as_deref());
         call.state().is_open() && !is_stranded
     }
 
@@ -189,23 +192,28 @@ impl Turn<'_> {
         let spans_servers = own.order().position > 0;
         let is_earlier =
             |call: &Listed| call.order() < own.order() && (spans_servers || self.has_same_server(&call.inputs.tool));
-        let is_done = |call: &Listed| call.outcome.as_deref() == Some(DONE);
-        let history = History { gateway: self.gateway, reader: None, inputs: json!({ "agent": self.input("agent") }) };
+        let is_done = |call: &Listed| call.run.outcome.as_deref() == Some(DONE);
+        let history = History {
+            gateway: self.gateway,
+            reader: None,
+            inputs: json!({ HeldCallInputs::AGENT: self.inputs.agent }),
+        };
         let mut calls = history.latest(PAGES_MAX, |call| is_earlier(call) && is_done(call)).await?;
         calls.retain(is_earlier);
 
-        let decided_at = self.taken["handoff"]["returned"]["at"].as_str().unwrap_or(own.order().started_at);
+        let returned = self.taken.handoff.as_ref().and_then(|handoff| handoff.returned.as_ref());
+        let decided_at = returned.map_or(own.order().started_at, |returned| &returned.at);
         let reader = self.gateway.cluster.own_agent().await?;
         let mut unsuccessful = None;
         // A call that is done has passed this check, so the failures before it are accepted.
         let mut is_accepted = false;
         for listed in &calls {
-            let is_known = is_accepted || listed.updated_at.as_str() < decided_at;
+            let is_known = is_accepted || listed.run.updated_at.as_str() < decided_at;
             is_accepted |= is_known && is_done(listed);
             if is_known && (!listed.is_open() || self.gateway.has_failed(&reader, listed).await?) {
                 continue;
             }
-            let call = self.read(&listed.id).await?;
+            let call = self.read(&listed.run.id).await?;
             if self.is_undecided(&call) {
                 return Ok(Earlier::Undecided(call));
             }

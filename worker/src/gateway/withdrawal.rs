@@ -91,8 +91,8 @@ impl Gateway {
         loop {
             let page = history.page_in_state(state, cursor).await?;
             for call in page.items.iter().filter(|call| self.has_expired(call.order().started_at)) {
-                match self.cancel_run(None, &call.id, EXPIRED).await {
-                    Ok(()) => log!("{}: {EXPIRED}", call.id),
+                match self.cancel_run(None, &call.run.id, EXPIRED).await {
+                    Ok(()) => log!("{}: {EXPIRED}", call.run.id),
                     Err(CallError::Refused(_)) => (),
                     Err(error) => return Err(error),
                 }

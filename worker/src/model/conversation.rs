@@ -3,6 +3,8 @@
 use std::collections::VecDeque;
 
 use quorate_chat::Dialect;
+use quorate_views::claim::ClaimedStep;
+use quorate_views::report::Report;
 use serde_json::{Value, json};
 
 use super::files::Files;
@@ -47,7 +49,7 @@ pub struct Conversation<'a> {
     last_input_tokens: u64,
     usage: Usage,
     /// `extensions.used` of the claim: what earlier claims have taken from the budgets.
-    used_before: Value,
+    used_before: Report,
 }
 
 impl<'a> Conversation<'a> {
@@ -66,7 +68,7 @@ impl<'a> Conversation<'a> {
             is_pinned: false,
             last_input_tokens: 0,
             usage: Usage { model: model.name.clone(), ..Usage::default() },
-            used_before: Value::Null,
+            used_before: Report::default(),
         }
     }
 
@@ -149,12 +151,12 @@ impl<'a> Conversation<'a> {
             }
             Functions::new(&tools, &only, &caller.rules)
         };
-        self.used_before = task.claim.extensions["used"].clone();
+        self.used_before = task.claim.known_extensions.used.clone().unwrap_or_default();
         // Many servers call no tools while a schema is enforced. With tools, it is enforced only after an answer in prose.
         self.enforce = self.functions.definitions.is_empty();
         // A server with a full context drops other messages first. The run's data is not trusted enough to be here.
         let essentials =
-            json!({ "mode": task.claim.mode, "key": task.key, "instructions": task.step()["instructions"] });
+            json!({ "mode": task.claim.mode, "key": task.key, "instructions": task.step()[ClaimedStep::INSTRUCTIONS] });
         self.say("system", &format!("{INSTRUCTIONS}{}\n\nYour step, in short: {essentials}", schemas.loose));
         let task = serde_json::to_string(task).map_err(|error| Failure::retry(error.to_string()))?;
         self.say("user", &links::remove(&task));
@@ -214,8 +216,7 @@ impl<'a> Conversation<'a> {
     }
 
     fn check_call_budget(&self, progress: &Progress) -> Result<(), Failure> {
-        let earlier =
-            self.used_before["tools"].as_array().into_iter().flatten().filter_map(|tool| tool["calls"].as_u64());
+        let earlier = self.used_before.tools.iter().map(|tool| tool.calls);
         let made: u64 = earlier.chain(self.usage.tools.values().copied().map(u64::from)).sum();
         if made + self.unsent_calls >= self.model.max_calls {
             return Err(over_budget(&format!("{} tool calls (--max-calls)", self.model.max_calls), progress));
@@ -312,10 +313,10 @@ impl<'a> Conversation<'a> {
     }
 
     fn check_budgets(&self, progress: &Progress) -> Result<(), Failure> {
-        let used = |name: &str, now: u64| self.used_before[name].as_u64().unwrap_or(0).saturating_add(now);
-        let tokens =
-            used("inputTokens", self.usage.input_tokens).saturating_add(used("outputTokens", self.usage.output_tokens));
-        if used("turns", self.usage.turns.into()) >= self.model.max_turns.into() {
+        let used = |before: Option<u64>, now: u64| before.unwrap_or(0).saturating_add(now);
+        let tokens = used(self.used_before.input_tokens, self.usage.input_tokens)
+            .saturating_add(used(self.used_before.output_tokens, self.usage.output_tokens));
+        if used(self.used_before.turns, self.usage.turns.into()) >= self.model.max_turns.into() {
             return Err(over_budget(&format!("{} turns (--max-turns)", self.model.max_turns), progress));
         }
         if tokens >= self.model.max_tokens {

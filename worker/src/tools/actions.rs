@@ -4,8 +4,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::Ordering;
 use std::sync::{MutexGuard, PoisonError};
 
+use quorate_views::actions::{Action, Definition};
+use quorate_views::call_reply::Proposed;
+use quorate_views::claim::OpenAction;
 use rmcp::model::CallToolResult;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::caller::{Call, Called, Caller, Request};
@@ -14,33 +17,33 @@ use super::outcome::{CallResult, Outcome};
 use super::rules::Rules;
 use super::servers::Tool;
 use crate::answer::Failure;
+use crate::views;
 
 /// For the whole results of a claim. The server lists only the start of each.
 const RESULTS_BYTES_MAX: usize = 1 << 20;
-const FIELDS_FOR_PAGES: [&str; 3] = ["show", "headline", "names"];
+const FIELDS_FOR_PAGES: [&str; 3] = [Action::SHOW, Action::HEADLINE, Action::NAMES];
 
-/// A call that is stored, and not made.
-#[derive(Clone, Copy, Deserialize, Serialize)]
-pub struct Proposed {
-    pub action: u32,
-    /// Whether the run has made the same call before, and so does not make it again.
-    #[serde(rename = "done")]
-    pub is_done: bool,
+/// An item of `quorate_actions`. Agents get its JSON, with the fields that the worker does not know.
+#[derive(Clone, Serialize)]
+#[serde(transparent)]
+pub struct ListedAction {
+    #[serde(skip)]
+    pub view: Action,
+    json: Value,
 }
 
-/// An action that the step has to make.
-#[derive(Clone, Deserialize)]
-pub struct OpenAction {
-    pub action: u32,
-    pub tool: String,
+impl ListedAction {
+    pub(super) fn new(json: Value) -> Self {
+        Self { view: views::lenient(&json), json }
+    }
 }
 
 pub(super) struct Actions {
     /// As `quorate_actions` lists them, for work without a server.
-    proposals: Vec<Value>,
+    proposals: Vec<ListedAction>,
     last_number: u32,
     open: VecDeque<OpenAction>,
-    results: BTreeMap<u64, String>,
+    results: BTreeMap<u32, String>,
     results_bytes: usize,
     last_answer: Option<Box<CallToolResult>>,
 }
@@ -69,11 +72,12 @@ impl Caller<'_> {
         let actions = &mut *self.actions();
         let proposed = proposed.unwrap_or(Proposed { action: actions.last_number + 1, is_done: false });
         actions.last_number = proposed.action;
-        if !actions.proposals.iter().any(|known| known["action"] == proposed.action) {
+        if !actions.proposals.iter().any(|known| known.view.action == proposed.action) {
             let (action, tool, arguments) = (proposed.action, call.tool, &call.arguments);
-            actions.proposals.push(json!({
-                "action": action, "tool": tool, "arguments": arguments, "proposedIn": self.place.step, "state": "proposed",
-            }));
+            actions.proposals.push(ListedAction::new(json!({
+                Action::ACTION: action, Action::TOOL: tool, Action::ARGUMENTS: arguments,
+                Action::PROPOSED_IN: self.place.step, Action::STATE: "proposed",
+            })));
         }
         Called::Proposed(proposed)
     }
@@ -81,12 +85,16 @@ impl Caller<'_> {
     /// A run keeps the first definition of each tool, so a long list of proposals sends it once.
     pub(super) fn needs_definition(&self, tool: &str) -> bool {
         self.rules.propose(tool)
-            && self.rules.definitions().is_some_and(|recorded| !recorded.contains_key(tool))
-            && self.actions().proposals.iter().all(|proposal| proposal["tool"] != tool)
+            && self.rules.definitions().is_some_and(|recorded| recorded.get(tool).is_none())
+            && self.actions().proposals.iter().all(|proposal| proposal.view.tool != tool)
     }
 
     async fn has_secrets(&self, action: u32) -> Result<bool, Failure> {
-        Ok(self.list_actions().await?.iter().any(|listed| listed["action"] == action && listed["secrets"].is_array()))
+        Ok(self
+            .list_actions()
+            .await?
+            .iter()
+            .any(|listed| listed.view.action == action && !listed.view.secrets.is_empty()))
     }
 
     pub fn has_proposals(&self) -> bool {
@@ -95,7 +103,7 @@ impl Caller<'_> {
 
     /// Takes back one proposal, or all. Returns why that is refused.
     pub async fn withdraw(&self, action: Option<u32>) -> Result<Option<String>, Failure> {
-        let is_meant = |proposal: &Value| action.is_none_or(|action| proposal["action"] == action);
+        let is_meant = |proposal: &ListedAction| action.is_none_or(|action| proposal.view.action == action);
         if !self.actions().proposals.iter().any(is_meant) {
             return Ok(action.map(|action| format!("You have not proposed action {action}, or have withdrawn it.")));
         }
@@ -126,18 +134,21 @@ impl Caller<'_> {
     }
 
     /// The actions that this step proposes or makes, with their states and results.
-    pub async fn list_actions(&self) -> Result<Vec<Value>, Failure> {
+    pub async fn list_actions(&self) -> Result<Vec<ListedAction>, Failure> {
         let listed = if self.rules.have_actions() { self.journal.actions().await? } else { None };
         let actions = self.actions();
         let mut listed = listed.unwrap_or_else(|| actions.proposals.clone());
-        listed.retain(|it| {
-            it["madeIn"] == self.place.step || (it["proposedIn"] == self.place.step && it["state"] == "proposed")
+        listed.retain(|ListedAction { view, .. }| {
+            view.made_in == self.place.step || (view.proposed_in == self.place.step && view.state == "proposed")
         });
-        for fields in listed.iter_mut().filter_map(Value::as_object_mut) {
+        for ListedAction { view, json } in &mut listed {
+            let Value::Object(fields) = json else { continue };
             fields.retain(|name, _| !FIELDS_FOR_PAGES.contains(&name.as_str()));
-            if let Some(whole) = fields.get("action").and_then(|number| actions.results.get(&number.as_u64()?)) {
-                fields.insert("result".into(), whole.as_str().into());
-                fields.shift_remove("resultCut");
+            if let Some(whole) = actions.results.get(&view.action) {
+                fields.insert(Action::RESULT.into(), whole.as_str().into());
+                fields.shift_remove(Action::RESULT_CUT);
+                view.result = Some(whole.clone());
+                view.result_cut = false;
             }
         }
         Ok(listed)
@@ -167,9 +178,10 @@ impl Caller<'_> {
         if self.is_draining.is_some_and(|flag| flag.load(Ordering::Relaxed)) {
             return Err(Failure::temporary(format!("The worker was stopped before action {action}.")));
         }
-        let recorded = self.rules.definitions().and_then(|definitions| definitions.get(tool));
-        let schema = listed.map(|listed| definition::hash_for_making(listed, recorded));
-        let is_bound = recorded.is_some_and(|recorded| recorded[definition::DESTINATION].is_string());
+        let recorded =
+            self.rules.definitions().and_then(|definitions| definitions.get(tool)).cloned().map(views::to_value);
+        let schema = listed.map(|listed| definition::hash_for_making(listed, recorded.as_ref()));
+        let is_bound = recorded.is_some_and(|recorded| recorded[Definition::DESTINATION].is_string());
         let destination = listed.filter(|_| is_bound).and_then(|listed| listed.destination.as_deref());
         if let Some((permit, arguments)) = self.journal.begin_action(*action, schema, destination).await? {
             let call = Call { tool, arguments, may_write: true, listed };
@@ -186,7 +198,7 @@ impl Caller<'_> {
             actions.last_answer = result.answer;
             if !result.is_cut && actions.results_bytes + result.text.len() <= RESULTS_BYTES_MAX {
                 actions.results_bytes += result.text.len();
-                actions.results.insert((*action).into(), result.text);
+                actions.results.insert(*action, result.text);
             }
         }
         self.actions().open.pop_front();

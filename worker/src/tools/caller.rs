@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 
-use super::actions::{Actions, Proposed};
+use super::Proposed;
+use super::actions::Actions;
 use super::definition;
 use super::filter::matches_any;
 use super::journal::{Begun, Journal, Permit, Recorded};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::actions::OpenAction;
+use super::OpenAction;
 use super::caller::{Call, Called, Caller, Request};
 use super::connection::{Connection, Liveness};
 use super::filter::{matches, matches_any};

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use agentprocess::json;
+use quorate_views::actions::Definition;
 use serde_json::{Map, Value, json};
 
 use super::schema;
@@ -18,7 +19,6 @@ const BYTES_MAX: usize = 16 << 10;
 const DEPTH_MAX: usize = 20;
 const TITLE_CHARS: usize = 200;
 const DESCRIPTION_CHARS: usize = 1000;
-pub const DESTINATION: &str = "destination";
 /// With this start of a hash, the maker confirms the recorded definition.
 const SAME: &str = "same:";
 /// With this start of a hash, the server asks a person, whatever hash the proposal has.
@@ -29,7 +29,7 @@ pub fn of(tool: &Tool) -> Result<Value, String> {
     let mut definition = without_schema(tool);
     let schema = Value::Object((*tool.definition.input_schema).clone());
     for shrink in [Value::clone, without_prose, only_secrets] {
-        definition["inputSchema"] = shrink(&schema);
+        definition[Definition::INPUT_SCHEMA] = shrink(&schema);
         let text = exact::to_string(&definition);
         if text.len() <= BYTES_MAX && json::parse(text.as_bytes(), DEPTH_MAX).is_ok() {
             return Ok(definition);
@@ -47,7 +47,7 @@ pub fn of(tool: &Tool) -> Result<Value, String> {
 pub fn to_record(tool: &Tool, has_destination: bool) -> Result<Value, String> {
     let mut definition = of(tool)?;
     if let Some(destination) = tool.destination.as_deref().filter(|_| has_destination) {
-        definition[DESTINATION] = destination.into();
+        definition[Definition::DESTINATION] = destination.into();
     }
     Ok(definition)
 }
@@ -57,7 +57,7 @@ pub fn hash_for_making(tool: &Tool, recorded: Option<&Value>) -> String {
     let canonical = |definition: &Value| {
         let mut compared = exact::rounded(definition);
         // The server compares that, so that it can tell people of both.
-        compared.as_object_mut()?.shift_remove(DESTINATION);
+        compared.as_object_mut()?.shift_remove(Definition::DESTINATION);
         json::parse(compared.to_string().as_bytes(), DEPTH_MAX).ok().map(|it| json::canonical(&it))
     };
     let hash = schema::hash(&*tool.definition.input_schema);
@@ -76,14 +76,14 @@ fn without_schema(tool: &Tool) -> Value {
     let hints = tool.definition.annotations.as_ref();
     let mut definition = json!({});
     if let Some(title) = tool.definition.title.as_ref().or_else(|| hints?.title.as_ref()) {
-        definition["title"] = shorten(title, TITLE_CHARS).into();
+        definition[Definition::TITLE] = shorten(title, TITLE_CHARS).into();
     }
     if let Some(description) = &tool.definition.description {
-        definition["description"] = shorten(description, DESCRIPTION_CHARS).into();
+        definition[Definition::DESCRIPTION] = shorten(description, DESCRIPTION_CHARS).into();
     }
     // MCP's default is true. A warning on each call would teach people to ignore it.
     if hints.and_then(|hints| hints.destructive_hint) == Some(true) {
-        definition["destructive"] = true.into();
+        definition[Definition::DESTRUCTIVE] = true.into();
     }
     definition
 }

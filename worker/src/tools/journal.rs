@@ -9,16 +9,20 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use quorate_views::Mismatch;
+use quorate_views::actions::Actions;
+use quorate_views::call_reply::{CallReply, Proposed, RecordedResult};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 
-use super::actions::Proposed;
+use super::actions::ListedAction;
 use super::outcome::{CallResult, Outcome};
 use crate::answer::Failure;
 use crate::log::log;
-use crate::server::CallError;
+use crate::server::{self, CallError};
 use crate::task::Usage;
+use crate::views;
 
 /// The server's limit for one batch.
 const READS_MAX: usize = 50;
@@ -55,27 +59,50 @@ pub enum Begun {
 }
 
 /// The permission to make one call.
-#[derive(Deserialize)]
 pub struct Permit {
-    #[serde(rename = "call")]
-    number: u64,
+    number: u32,
     pub key: String,
     pub receipt: Option<String>,
     /// By the rule with which the call is recorded. The claim may show an older one.
-    #[serde(rename = "keyArgument")]
     pub key_argument: Option<String>,
 }
 
+impl Permit {
+    fn new(reply: CallReply) -> Result<Self, Mismatch> {
+        let number = reply.call.ok_or_else(|| Mismatch::missing(CallReply::CALL))?;
+        let key = reply.key.ok_or_else(|| Mismatch::missing(CallReply::KEY))?;
+        Ok(Self { number, key, receipt: reply.receipt, key_argument: reply.key_argument })
+    }
+}
+
+impl Begun {
+    fn read(answer: &Value) -> Result<Self, Mismatch> {
+        match views::strict(answer)? {
+            CallReply { proposed: Some(proposed), .. } => Ok(Self::Proposed(proposed)),
+            CallReply { recorded: Some(recorded), .. } => Recorded::new(recorded).map(Self::Repeat),
+            reply => Permit::new(reply).map(Self::Permitted),
+        }
+    }
+}
+
+fn parse_outcome(name: &str) -> Option<Outcome> {
+    Outcome::deserialize(Value::from(name)).ok()
+}
+
 /// What a repeat gets.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub struct Recorded {
-    #[serde(flatten)]
     pub result: CallResult,
     by_person: bool,
 }
 
 impl Recorded {
+    fn new(recorded: RecordedResult) -> Result<Self, Mismatch> {
+        let outcome = parse_outcome(&recorded.outcome).ok_or_else(|| Mismatch::expected("a known outcome"))?;
+        let status = recorded.status.and_then(|status| status.try_into().ok());
+        let result = CallResult { is_cut: recorded.result_cut, status, ..CallResult::new(outcome, recorded.result) };
+        Ok(Self { result, by_person: recorded.by_person })
+    }
+
     pub fn explanation(&self) -> &'static str {
         if self.by_person {
             "This call was not made again: a person has confirmed that it happened. The result is that person's reference."
@@ -126,8 +153,8 @@ fn is_unrecordable(error: &CallError) -> bool {
     error.is("invalid") || error.is("too_large")
 }
 
-fn invalid_result(tool: &str, error: &serde_json::Error) -> Failure {
-    Failure::Lost(CallError::Unavailable(format!("invalid result of {tool}: {error}")))
+fn invalid_result(tool: &str, error: &impl Display) -> Failure {
+    Failure::Lost(server::invalid_result(tool, error))
 }
 
 /// The claim has ended.
@@ -186,11 +213,7 @@ impl<'a> Journal<'a> {
         }
         let begun =
             match holder.record("quorate_begin_call", call, None).await {
-                Ok(answer) if answer["proposed"].is_object() => {
-                    Proposed::deserialize(&answer["proposed"]).map(Begun::Proposed)
-                }
-                Ok(answer) if answer["recorded"].is_null() => Permit::deserialize(answer).map(Begun::Permitted),
-                Ok(answer) => Recorded::deserialize(&answer["recorded"]).map(Begun::Repeat),
+                Ok(answer) => Begun::read(&answer),
                 Err(CallError::Refused(refusal)) if refusal.issues == ["call_refused"] => {
                     Ok(Begun::Refused(refusal.message))
                 }
@@ -217,18 +240,7 @@ impl<'a> Journal<'a> {
         if let Some(destination) = destination {
             request["destination"] = destination.into();
         }
-        let mut answer = match holder.record("quorate_begin_action", request, None).await {
-            Ok(answer) if answer["escalated"] == true => {
-                let cause = format!(
-                    "a limit, an unsettled call or another check has stopped action {action} (`quorate runs show` says which)"
-                );
-                return Err(with_a_person(&cause));
-            }
-            // The server has ended the claim, and offers the step again later.
-            Ok(answer) if answer["waiting"].is_object() => {
-                let reason = answer["waiting"]["reason"].as_str().unwrap_or_default();
-                return Err(Failure::Lost(CallError::Unavailable(reason.to_owned())));
-            }
+        let answer = match holder.record("quorate_begin_action", request, None).await {
             Ok(answer) => answer,
             Err(error) if error.has_issue("action_finished") => return Ok(None),
             Err(CallError::Refused(refusal)) if refusal.issues == ["call_refused"] => {
@@ -236,8 +248,19 @@ impl<'a> Journal<'a> {
             }
             Err(error) => return Err(Failure::Lost(error)),
         };
-        let permit = Permit::deserialize(&answer).map_err(|error| invalid_result("quorate_begin_action", &error))?;
-        Ok(Some((permit, answer["arguments"].take())))
+        let invalid = |error| invalid_result("quorate_begin_action", &error);
+        let reply: CallReply = views::strict(&answer).map_err(invalid)?;
+        if reply.is_escalated() {
+            let cause = format!(
+                "a limit, an unsettled call or another check has stopped action {action} (`quorate runs show` says which)"
+            );
+            return Err(with_a_person(&cause));
+        }
+        if let Some(waiting) = reply.waiting {
+            return Err(Failure::Lost(CallError::Unavailable(waiting.reason)));
+        }
+        let arguments = views::to_value(reply.arguments.clone());
+        Ok(Some((Permit::new(reply).map_err(invalid)?, arguments)))
     }
 
     /// Returns why it is refused.
@@ -252,10 +275,12 @@ impl<'a> Journal<'a> {
     }
 
     /// All actions of the run. `None` if the server has no journal.
-    pub async fn actions(&self) -> Result<Option<Vec<Value>>, Failure> {
+    pub async fn actions(&self) -> Result<Option<Vec<ListedAction>>, Failure> {
         let Some(holder) = self.holder else { return Ok(None) };
         let mut answer = holder.read("quorate_actions").await.map_err(Failure::Lost)?;
-        serde_json::from_value(answer["actions"].take()).map_err(|error| invalid_result("quorate_actions", &error))
+        let listed: Option<Vec<Value>> = serde_json::from_value(answer[Actions::ACTIONS].take())
+            .map_err(|error| invalid_result("quorate_actions", &error))?;
+        Ok(listed.map(|listed| listed.into_iter().map(ListedAction::new).collect()))
     }
 
     /// Returns the outcome by the rule of success. Fails if the work must not go on.
@@ -265,9 +290,9 @@ impl<'a> Journal<'a> {
         } else {
             self.send_ending(permit, short_ending(result)).await
         };
-        let answer = answer.map_err(Failure::Lost)?;
-        let outcome = Outcome::deserialize(&answer["outcome"]).unwrap_or(result.outcome);
-        if answer["escalated"] == true {
+        let reply: CallReply = views::lenient(&answer.map_err(Failure::Lost)?);
+        let outcome = reply.outcome.as_deref().and_then(parse_outcome).unwrap_or(result.outcome);
+        if reply.is_escalated() {
             return Err(if outcome == Outcome::Failed {
                 let cause = "an action has failed, so a person has the step, or final_errors has ended the run";
                 Failure::Lost(CallError::Unavailable(cause.to_owned()))

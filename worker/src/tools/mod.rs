@@ -31,7 +31,10 @@ mod stdio;
 mod toolbox;
 mod usable_schema;
 
-pub use self::actions::{OpenAction, Proposed};
+pub use quorate_views::call_reply::Proposed;
+pub use quorate_views::claim::OpenAction;
+
+pub use self::actions::ListedAction;
 pub use self::caller::{Call, Called, Caller, Place, Replay, Replayed, Request};
 pub use self::connection::{Connection, Liveness};
 pub use self::connections::Connections;

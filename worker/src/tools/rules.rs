@@ -1,85 +1,110 @@
 //! What the bindings say about the tools of a step: `extensions.tools` of its claim. The server enforces them.
 
-use serde::Deserialize;
+use agentprocess::json::{self, Object};
+use quorate_views::OrderedMap;
+use quorate_views::claim::{OpenAction, StepActions, StepTools};
+use quorate_views::tool_rule::ToolRuleView;
 use serde_json::{Map, Value};
 
-use super::actions::OpenAction;
 use super::key_argument;
 use super::servers::Tool;
 use crate::task::Task;
 
-#[derive(Default)]
-pub struct Rules(pub Value);
+#[derive(Clone, Default)]
+pub struct Rules(pub Option<StepTools>);
 
 impl Rules {
     pub fn of(task: &Task) -> Self {
-        Self(task.claim.extensions["tools"].clone())
+        Self(task.claim.known_extensions.tools.clone())
+    }
+
+    fn only(&self) -> Option<&OrderedMap<ToolRuleView>> {
+        self.0.as_ref()?.only.as_ref()
+    }
+
+    fn actions(&self) -> Option<&StepActions> {
+        self.0.as_ref()?.actions.as_ref()
+    }
+
+    fn tool_rule(&self, tool: &str) -> Option<&ToolRuleView> {
+        self.only()?.get(tool)
+    }
+
+    fn proposal_rule(&self, tool: &str) -> Option<&ToolRuleView> {
+        self.actions()?.propose.get(tool)
+    }
+
+    /// `None` if the bindings leave it to the hint of the tool.
+    fn writes(&self, tool: &str) -> Option<bool> {
+        self.0.as_ref()?.writes.get(tool).copied()
     }
 
     pub fn exist(&self) -> bool {
-        self.0.is_object()
+        self.0.is_some()
     }
 
     pub fn have_actions(&self) -> bool {
-        self.0["actions"].is_object()
+        self.actions().is_some()
     }
 
     /// Whether a call of this tool becomes an action, unless it only reads.
     pub fn propose(&self, tool: &str) -> bool {
-        self.0["actions"]["propose"][tool].is_object()
+        self.proposal_rule(tool).is_some()
     }
 
     /// The steps that approve the actions of a tool.
     pub fn approvals(&self, tool: &str) -> Vec<&str> {
-        let rule = &self.0["actions"]["propose"][tool];
-        let tiers = rule["approvals"].as_object().into_iter().flatten().map(|(id, _)| id.as_str());
-        rule["approval"].as_str().into_iter().chain(tiers).collect()
+        let Some(rule) = self.proposal_rule(tool) else { return Vec::new() };
+        let tiers = rule.approvals.json().and_then(json::Value::as_object).into_iter().flat_map(Object::iter);
+        rule.approval.as_str().into_iter().chain(tiers.map(|(id, _)| id)).collect()
     }
 
     /// Such a step makes no other call that may write.
     pub fn make_actions(&self) -> bool {
-        self.0["actions"]["make"].is_array()
+        self.actions().is_some_and(|actions| actions.make.is_some())
     }
 
     pub fn open_actions(&self) -> Vec<OpenAction> {
-        Vec::deserialize(&self.0["actions"]["make"]).unwrap_or_default()
+        self.actions().and_then(|actions| actions.make.clone()).unwrap_or_default()
     }
 
     /// Whether a rule has a field that only a server with `quorate-outcomes-1` knows.
     pub fn need_outcomes(&self) -> bool {
-        let mut rules = self.0["only"].as_object().into_iter().flat_map(Map::values);
+        let mut rules = self.only().into_iter().flat_map(OrderedMap::iter);
         self.have_actions()
-            || rules.any(|rule| ["success", "required", "key_argument"].iter().any(|field| rule.get(field).is_some()))
+            || rules
+                .any(|(_, rule)| rule.success.is_present() || rule.required.is_some() || rule.key_argument.is_some())
     }
 
     pub fn name_server(&self, server: &str) -> bool {
-        let lists = [&self.0["only"], &self.0["actions"]["propose"]].into_iter().filter_map(Value::as_object);
-        lists.flat_map(Map::keys).any(|tool| tool.rsplit_once('/').is_some_and(|(own, _)| own == server))
+        let lists = self.only().into_iter().chain(self.actions().map(|actions| &actions.propose));
+        lists.flat_map(OrderedMap::iter).any(|(tool, _)| tool.rsplit_once('/').is_some_and(|(own, _)| own == server))
     }
 
     /// Whether a failed call is made again without a person.
     pub fn is_repeatable(&self, tool: &str) -> bool {
-        self.0["only"][tool]["repeatable"] == true || self.0["writes"][tool] == false || self.allow_reads(tool)
+        self.tool_rule(tool).is_some_and(|rule| rule.repeatable.get() == Some(true))
+            || self.writes(tool) == Some(false)
+            || self.allow_reads(tool)
     }
 
     pub fn key_argument(&self, tool: &str) -> Option<&str> {
-        let rules = if self.propose(tool) { &self.0["actions"]["propose"] } else { &self.0["only"] };
-        rules[tool]["key_argument"].as_str()
+        self.proposal_rule(tool).or_else(|| self.tool_rule(tool))?.key_argument.as_deref()
     }
 
     /// Whether the step can make those calls of an action's tool that only read.
     fn allow_reads(&self, tool: &str) -> bool {
-        let has_reads = self.0["actions"]["reads"].as_array().is_some_and(|tools| tools.iter().any(|own| own == tool));
-        has_reads && (self.propose(tool) || !self.0["only"].is_object())
+        let has_reads = self.actions().is_some_and(|actions| actions.reads.iter().any(|own| own == tool));
+        has_reads && (self.propose(tool) || self.only().is_none())
     }
 
     /// Whether the step lacks this tool, so that an agent should not be told of it.
     pub fn withhold(&self, tool: &Tool) -> bool {
         let path = tool.path();
-        match self.0["only"].as_object() {
+        match self.only() {
             _ if self.make_actions() && self.may_write(tool) => true,
             _ if self.propose(&path) || self.allow_reads(&path) => false,
-            Some(only) => !only.contains_key(&path),
+            Some(only) => only.get(&path).is_none(),
             None => self.exist() && self.may_write(tool),
         }
     }
@@ -87,8 +112,8 @@ impl Rules {
     /// For the log: how to give a step a tool that it lacks only because the tool is not marked as reading.
     pub fn advice_on_missing_hint(&self, tool: &Tool, step: &str) -> Option<String> {
         let path = tool.path();
-        let is_unmarked = !tool.says_it_reads() && self.0["writes"][&path].is_null();
-        (is_unmarked && self.withhold(tool) && !self.0["only"].is_object()).then(|| {
+        let is_unmarked = !tool.says_it_reads() && self.writes(&path).is_none();
+        (is_unmarked && self.withhold(tool) && self.only().is_none()).then(|| {
             format!(
                 "{path} has no readOnlyHint, so it counts as writing, and the step {step} does not have it. If it only reads, set \
                  readOnlyHint: true in its server, or add this to the bindings: tools: {{ {step}: {{ {path}: {{ writes: false }} }} }}"
@@ -107,22 +132,22 @@ impl Rules {
     }
 
     /// The definitions that the run has recorded, by tool. `None` if the server takes none.
-    pub fn definitions(&self) -> Option<&Map<String, Value>> {
-        self.0["actions"]["definitions"].as_object()
+    pub fn definitions(&self) -> Option<&Object> {
+        self.actions()?.definitions.as_ref()
     }
 
     /// Whether a definition can have the tool's destination.
     pub fn bind_destinations(&self) -> bool {
-        self.0["actions"]["bindsDestinations"] == true
+        self.actions().is_some_and(|actions| actions.binds_destinations)
     }
 
     /// Whether the step goes on because a person has answered about a call, and not because she has returned it.
     pub fn follow_settlement(&self) -> bool {
-        self.0["actions"]["followsSettlement"] == true
+        self.actions().is_some_and(|actions| actions.follows_settlement)
     }
 
     fn may_write(&self, tool: &Tool) -> bool {
-        self.0["writes"][tool.path()].as_bool().unwrap_or(!tool.says_it_reads())
+        self.writes(&tool.path()).unwrap_or(!tool.says_it_reads())
     }
 
     /// The schema of the arguments that an agent chooses.

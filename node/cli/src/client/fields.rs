@@ -5,8 +5,8 @@ use agentprocess::json::{Object, Value};
 use anyhow::{anyhow, bail};
 use jiff::tz::TimeZone;
 use quorate_model::input::{self, Declared, Unclear};
-use quorate_model::view::{INPUTS_SCHEME, exact_object};
-use serde::Deserialize;
+use quorate_model::view::{AsView, INPUTS_SCHEME, exact_object};
+use quorate_views::server::{ListAnswer, ListedProcess};
 use similar::get_close_matches;
 
 use super::mcp::{Mcp, Page, read};
@@ -141,20 +141,6 @@ pub(crate) fn show(value: &Value) -> String {
 }
 
 /// The answer of `list_processes`.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct ProcessPage {
-    items: Vec<ListedProcess>,
-    next_cursor: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct ListedProcess {
-    name: String,
-    #[serde(deserialize_with = "exact_object")]
-    inputs: Object,
-}
-
 /// The inputs that a version declares, by default the latest one.
 pub(crate) async fn inputs_of_version(mcp: &Mcp, process: &str, version: Option<u32>) -> anyhow::Result<Object> {
     let Some(version) = version else { return inputs_of(mcp, process).await };
@@ -177,7 +163,7 @@ pub(crate) async fn inputs_of(mcp: &Mcp, process: &str) -> anyhow::Result<Object
         if let Some(cursor) = cursor.take() {
             arguments.set("cursor", cursor);
         }
-        let page: ProcessPage = read(&mcp.call("list_processes", arguments).await?)?;
+        let AsView::<ListAnswer<ListedProcess>>(page) = read(&mcp.call("list_processes", arguments).await?)?;
         for item in page.items {
             if item.name == process {
                 return Ok(item.inputs);

@@ -7,17 +7,13 @@ use agentprocess::json::Object;
 use anyhow::{Context, bail};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use quorate_model::view::AsView;
 use quorate_model::view::FILE_INPUTS_SCHEME;
 use quorate_proto::FileId;
-use serde::Deserialize;
+use quorate_views::server::Upload;
 
 use super::mcp::{Mcp, read};
 use crate::output::terminal::line;
-
-#[derive(Deserialize)]
-struct Uploaded {
-    id: String,
-}
 
 /// Returns the id of the file.
 pub(crate) async fn upload(mcp: &Mcp, run: &str, file: &Path) -> anyhow::Result<String> {
@@ -66,7 +62,7 @@ async fn store(mcp: &Mcp, run: Option<&str>, file: &Path, bytes: Vec<u8>) -> any
     let name = file.file_name().map_or_else(String::new, |name| name.to_string_lossy().into_owned());
     let mut arguments = Object::new();
     arguments.set("fileName", name).set("contentType", content_type(file)).set("contentBase64", STANDARD.encode(bytes));
-    Ok(read::<Uploaded>(&mcp.change(run, "upload", arguments).await?)?.id)
+    Ok(read::<AsView<Upload>>(&mcp.change(run, "upload", arguments).await?)?.0.id)
 }
 
 fn content_type(file: &Path) -> &'static str {

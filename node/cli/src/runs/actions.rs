@@ -4,7 +4,8 @@ use anyhow::Context;
 use quorate_model::view::allowed::Allowed;
 use quorate_model::view::instruction::in_utc;
 use quorate_model::view::shown::{Named, Titled};
-use quorate_model::view::{ACTIONS_SCHEME, Actions, Journal, RunContext, RunView};
+use quorate_model::view::{self, ACTIONS_SCHEME, Actions, Journal, RunContext, RunView};
+use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 
 use super::get_run;
@@ -15,12 +16,13 @@ use crate::client::mcp::{Mcp, read};
 /// `quorate runs actions`.
 pub(crate) async fn show(mcp: &Mcp, run: &str) -> anyhow::Result<()> {
     let view: RunView = read(&get_run(mcp, run).await?)?;
-    let actions = stored(mcp, &view.run.id).await?;
-    let actions = actions.context("the server shows actions only to people, and only from feature level 5 on")?;
+    let json = stored(mcp, &view.run.id).await?;
+    let json = json.context("the server shows actions only to people, and only from feature level 5 on")?;
     let context = if mcp.json { RunContext::default() } else { context(mcp, &view.run.id).await };
-    let names = names(mcp, &read(&actions)?).await;
-    mcp.print(&actions, |actions| {
-        let text = Allowed::of_run(actions, &Named(&Titled(&in_utc, &context.titles), &names)).to_text();
+    let actions = view::actions::read(&json)?;
+    let names = names(mcp, &actions).await;
+    mcp.print(&json, |_: &IgnoredAny| {
+        let text = Allowed::of_run(&actions, &Named(&Titled(&in_utc, &context.titles), &names)).to_text();
         println!("{}", if text.is_empty() { "the run has no action" } else { &text });
     })
 }

@@ -16,10 +16,10 @@ mod watch;
 use agentprocess::json::Object;
 use clap::{Args, Subcommand, ValueEnum};
 use quorate_model::admin::{EraseRunRequest, ErasedRun, EscalateRequest, EscalatedStep, HoldRequest, LegalHold};
-use quorate_model::view::{RunView, exact_object};
+use quorate_model::view::{AsView, RunView};
 use quorate_service::operations::{Operations, who};
+use quorate_views::run::ListedRun;
 use reqwest::Method;
-use serde::Deserialize;
 
 use self::choice::RunChoice;
 use self::escalations::GiveBack;
@@ -185,18 +185,6 @@ struct Erase {
     yes: bool,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Item {
-    id: String,
-    process: String,
-    state: String,
-    outcome: Option<String>,
-    started_at: String,
-    #[serde(deserialize_with = "exact_object")]
-    inputs: Object,
-}
-
 impl Runs {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let tools = || self.connection.tools();
@@ -256,9 +244,9 @@ impl List {
         }
         let page = mcp.list("list_runs", &filter, self.limit).await?;
         warn_of_unknown_process(mcp, &page, self.process.as_deref()).await;
-        page.print(mcp.json, |items: Vec<Item>| {
-            let rows = items.into_iter().map(|item| {
-                let inputs = item.inputs.iter();
+        page.print(mcp.json, |items: Vec<AsView<ListedRun>>| {
+            let rows = items.into_iter().map(|AsView(item)| {
+                let inputs = item.inputs.iter().flat_map(Object::iter);
                 let inputs: Vec<_> = inputs.map(|(name, value)| format!("{name}={}", show(value))).collect();
                 let state = item.outcome.map_or(item.state, |outcome| format!("ended as {outcome}"));
                 [item.id, item.process, state, relative(&item.started_at), inputs.join(" ")]

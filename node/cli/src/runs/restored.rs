@@ -4,6 +4,7 @@ use anyhow::ensure;
 use clap::{Args, Subcommand};
 use quorate_model::admin::{ConfirmRuns, ConfirmedRuns, RESTORED_RUNS_MAX, RestoredRun, RestoredRuns};
 use quorate_model::sentence::quantity;
+use quorate_model::view::actions;
 use quorate_model::view::allowed::Allowed;
 use quorate_model::view::instruction::in_utc;
 use quorate_service::operations::{Operations, who};
@@ -162,7 +163,7 @@ pub(crate) async fn send_confirmations(
 /// The confirmation reports a run that cannot be read.
 pub(crate) async fn print_actions(client: &Client, run: &str) {
     let Ok(stored) = client.get::<Box<RawValue>>(&format!("/runs/{run}/actions")).await else { return };
-    let text = serde_json::from_str(stored.get()).map(|actions| Allowed::of_run(&actions, &in_utc).to_text());
+    let text = actions::read(&stored).map(|actions| Allowed::of_run(&actions, &in_utc).to_text());
     if let Some(text) = text.ok().filter(|text| !text.is_empty()) {
         eprintln!("{run}\n{text}\n");
     }

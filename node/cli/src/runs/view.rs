@@ -34,7 +34,7 @@ pub(crate) fn state_text(run: &Run, context: &RunContext) -> String {
     if let Some(outcome) = &run.outcome {
         let _ = write!(text, " as {}", line(outcome));
     }
-    if let Some(Ended { by, note }) = &run.ended {
+    if let Some(Ended { by, note, .. }) = &run.ended {
         let _ = write!(text, " by {}", line(context.name(by)));
         if let Some(note) = note {
             let _ = write!(text, ": {}", line(note));
@@ -56,7 +56,7 @@ pub(crate) fn run_text(view: &RunView, context: &RunContext, journal: &Journal) 
     );
     let steps = view.steps.iter().map(|step| {
         let due = step.due.as_deref().map_or_else(String::new, relative);
-        let due = if step.overdue { format!("overdue, {due}") } else { due };
+        let due = if step.is_overdue() { format!("overdue, {due}") } else { due };
         [
             titled(&step.id, context.titles.steps.get(&step.id)),
             step.kind.clone(),

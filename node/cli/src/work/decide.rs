@@ -9,6 +9,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use clap::{Args, ValueEnum};
 use quorate_model::admin::{MadeByHandRequest, SkipActionRequest};
 use quorate_model::sentence::{AWAITS_SECOND_PERSON, after_without_process};
+use quorate_model::view::offer_of;
 use quorate_model::view::{Record, RunView, WorkItem};
 use quorate_proto::question::{Answer, Offer};
 use quorate_proto::released_texts::ServerRefusal;
@@ -146,7 +147,7 @@ impl Decide {
         let is_asked = !self.yes && is_interactive();
         let shows_item = is_asked || (item.candidate().is_some() && self.decision == Some(Decision::Completed));
         let before = context(mcp, &view.run.id).await;
-        let offer = item.offer(&before.offers);
+        let offer = offer_of(item, &before.offers);
         let releasing = if offer.shows_calls { Decision::Returned } else { Decision::Approved };
         let needs_calls = self.decision.map_or(is_asked, |it| it == releasing || it == Decision::Corrected);
         let proposal =
@@ -182,7 +183,7 @@ impl Decide {
             warn_of_repeats(connection, &view.run.id, &item.step_id).await;
         }
         self.refuse_unused_options(decision)?;
-        let mut output = values(&item.output, &self.outputs)?;
+        let mut output = values(&item.output(), &self.outputs)?;
         let candidate = item.candidate().filter(|_| decision == Decision::Completed && self.outputs.is_empty());
         if let Some(candidate) = candidate {
             output = self.accept(candidate);
@@ -311,7 +312,7 @@ impl Decide {
         let answer = |text: String| Some(text).filter(|text| !text.is_empty());
         match decision {
             Decision::Completed => {
-                ask_for_missing(&item.output, output)?;
+                ask_for_missing(&item.output(), output)?;
                 let asked = item.evidence.iter().flatten().filter(|_| item.candidate().is_none());
                 for kind in asked {
                     if kind == "file" && self.files.is_empty() {

@@ -15,9 +15,12 @@ use clap::{Args, Subcommand};
 use futures_util::future::{join_all, try_join_all};
 use quorate_model::admin::FoundRun;
 use quorate_model::view::allowed::Allowed;
-use quorate_model::view::{RunContext, RunView, WorkItem, instruction};
+use quorate_model::view::{AsView, RunContext, RunView, WorkItem, instruction, offer_of, with_text_of_author};
 use quorate_proto::WorkItemId;
 use quorate_statemachine::shard::subject::shorten;
+use quorate_views::run::RunAnswer;
+use quorate_views::work_item::AssignedItem;
+use quorate_views::{Fields as _, Mismatch};
 use reqwest::Method;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -91,11 +94,23 @@ enum WorkCommand {
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(try_from = "AsView<Object>")]
 struct ListItem {
     process: String,
     /// Agents have none.
     work_item: Option<WorkItem>,
+}
+
+impl TryFrom<AsView<Object>> for ListItem {
+    type Error = Mismatch;
+
+    fn try_from(AsView(fields): AsView<Object>) -> Result<Self, Mismatch> {
+        if fields.get(AssignedItem::WORK_ITEM).is_none() {
+            return Ok(Self { process: String::new(), work_item: None });
+        }
+        let AssignedItem { process, work_item, .. } = AssignedItem::read_fields(&fields)?;
+        Ok(Self { process, work_item: Some(with_text_of_author(work_item)) })
+    }
 }
 
 impl Work {
@@ -133,7 +148,8 @@ async fn show(mcp: &Mcp, item: &str) -> anyhow::Result<()> {
     if mcp.json {
         // Raw values keep the digits of numbers.
         let mut fields: BTreeMap<String, Box<RawValue>> = read(&answer)?;
-        let mut items: Vec<Box<RawValue>> = read(&fields.remove("workItems").context("the run has no work items")?)?;
+        let mut items: Vec<Box<RawValue>> =
+            read(&fields.remove(RunAnswer::WORK_ITEMS).context("the run has no work items")?)?;
         fields.insert("workItem".to_owned(), items.swap_remove(position));
         let actions = stored_of_item(mcp, &view.work_items[position]).await?;
         fields.extend(actions.map(|actions| ("actions".to_owned(), actions)));
@@ -148,10 +164,10 @@ async fn show(mcp: &Mcp, item: &str) -> anyhow::Result<()> {
         println!("{}", item_text(&view, item, &context, &journal, proposal.as_ref().map(|it| &it.allowed)));
         // It comes last, so that it is next to the prompt.
         if let Some(proposal) = proposal {
-            println!("\n{}", proposal.text(&item.id, &item.offer(&context.offers)));
+            println!("\n{}", proposal.text(&item.id, &offer_of(item, &context.offers)));
         }
         if item.is_escalated() {
-            println!("\n{}", choices_text(&item.offer(&context.offers)));
+            println!("\n{}", choices_text(&offer_of(item, &context.offers)));
         }
     }
     Ok(())

@@ -4,13 +4,13 @@ use anyhow::{Context, ensure};
 use quorate_model::view::allowed::Allowed;
 use quorate_model::view::instruction::in_utc;
 use quorate_model::view::shown::{Named, Titled};
-use quorate_model::view::{Actions, RunContext, WorkItem};
+use quorate_model::view::{self, Actions, RunContext, WorkItem};
 use quorate_proto::question::Offer;
 use quorate_service::api::ACTIONS_PROFILE;
 use serde_json::value::RawValue;
 
 use super::amend::hints;
-use crate::client::mcp::{Mcp, read};
+use crate::client::mcp::Mcp;
 use crate::output::suggestion::suggest;
 use crate::runs::actions::{names, stored};
 
@@ -39,7 +39,7 @@ pub(super) async fn stored_of_item(mcp: &Mcp, item: &WorkItem) -> anyhow::Result
 /// `None` if the item allows no call.
 pub(super) async fn proposal(mcp: &Mcp, item: &WorkItem, context: &RunContext) -> anyhow::Result<Option<Proposal>> {
     let Some(stored) = stored_of_item(mcp, item).await? else { return Ok(None) };
-    let actions = read(&stored)?;
+    let actions = view::actions::read(&stored)?;
     let names = names(mcp, &actions).await;
     let allowed = Allowed::of(&actions, &Named(&Titled(&in_utc, &context.titles), &names));
     Ok((!allowed.is_empty()).then_some(Proposal { actions, allowed }))

@@ -1,12 +1,13 @@
 //! Run data (§3.1): the inputs, and the records of the steps.
 
 use agentprocess::json::{Object, Value};
+use quorate_views::record::Evidence;
+use quorate_views::run::{Data, StepEntry};
 use quorate_views::{Mismatch, View};
 use serde::de::Error as _;
-use serde::{Deserialize, Deserializer};
 use serde_json::Error;
 
-use super::{Record, Verdict, exact_object};
+use super::{Record, Verdict};
 
 #[derive(Clone, Debug)]
 pub struct RunData {
@@ -45,23 +46,19 @@ impl RunData {
             .flat_map(|step| step.history.iter().chain(&step.record).map(|record| (step.id.as_str(), record)))
     }
 
-    fn read(mut data: Object) -> Result<Self, Error> {
-        let Some(Value::Object(inputs)) = data.get("inputs").cloned() else {
-            return Err(Error::missing_field("inputs"));
+    pub(super) fn read(mut data: Object) -> Result<Self, Error> {
+        let Some(Value::Object(inputs)) = data.get(Data::INPUTS).cloned() else {
+            return Err(Error::missing_field(Data::INPUTS));
         };
-        let Some(Value::Object(entries)) = data.get_mut("steps") else { return Err(Error::missing_field("steps")) };
+        let Some(Value::Object(entries)) = data.get_mut(Data::STEPS) else {
+            return Err(Error::missing_field(Data::STEPS));
+        };
         let mut steps = Vec::new();
         for (id, entry) in entries.iter_mut() {
             steps.push(StepData::read(id, entry).map_err(|error| Error::custom(format!("step {id}: {error}")))?);
             remove_urls(entry);
         }
         Ok(Self { inputs, steps, json: data.into() })
-    }
-}
-
-impl<'de> Deserialize<'de> for RunData {
-    fn deserialize<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
-        Self::read(exact_object(json)?).map_err(D::Error::custom)
     }
 }
 
@@ -86,14 +83,14 @@ impl StepData {
 /// From the evidence of a record and of its history.
 fn remove_urls(record: &mut Value) {
     let Value::Object(record) = record else { return };
-    if let Some(Value::Array(evidence)) = record.get_mut("evidence") {
+    if let Some(Value::Array(evidence)) = record.get_mut(Record::EVIDENCE) {
         for item in evidence {
             if let Value::Object(item) = item {
-                item.remove("url");
+                item.remove(Evidence::URL);
             }
         }
     }
-    if let Some(Value::Array(history)) = record.get_mut("history") {
+    if let Some(Value::Array(history)) = record.get_mut(StepEntry::HISTORY) {
         history.iter_mut().for_each(remove_urls);
     }
 }

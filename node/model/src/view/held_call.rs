@@ -13,7 +13,7 @@ pub fn facts(inputs: &Object) -> Vec<(String, String)> {
         ("Earlier calls", inputs.earlier),
         ("Asked by", inputs.agent),
         ("On behalf of", inputs.requester),
-        ("The agent’s claim (not checked)", inputs.agent_reason),
+        ("The agent’s claim (not checked)", inputs.agent_reason.unwrap_or_default()),
     ];
     let fact = |(label, text): (&str, String)| {
         let words: Vec<_> = text.split_whitespace().collect();

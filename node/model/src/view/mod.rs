@@ -39,8 +39,10 @@ pub use locale::Locale;
 pub use quorate_proto::views::{Change, ClosedItem, Comment, Event, EventKind};
 pub use quorate_views::input_file::InputFile;
 pub use quorate_views::record::{Evidence, Record, StepDecision, Verdict};
+pub use quorate_views::run::{Ended, Run, Step};
+pub use quorate_views::work_item::{Decide, Escalation, Handoff, Note, Route, WorkItem};
 pub use report::Reports;
-pub use run::{Decide, Ended, Escalation, Handoff, Note, Route, Run, RunView, Step, WorkItem};
+pub use run::{RunView, offer_of, with_text_of_author};
 
 /// Reads a view from anything that writes itself as JSON. The error quotes no value, since it goes to the log.
 pub fn read<T: DeserializeOwned>(json: &impl Display) -> serde_json::Result<T> {
@@ -69,16 +71,16 @@ fn exact<'de, D: Deserializer<'de>>(json: D) -> Result<Value, D::Error> {
     json::parse(Box::<RawValue>::deserialize(json)?.get().as_bytes(), DEPTH_MAX).map_err(D::Error::custom)
 }
 
-fn exact_if_present<'de, D: Deserializer<'de>>(json: D) -> Result<Option<Value>, D::Error> {
-    exact(json).map(Some)
+/// A [`View`] for code that reads with serde.
+pub struct AsView<T>(pub T);
+
+impl<'de, T: View> Deserialize<'de> for AsView<T> {
+    fn deserialize<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
+        shared(json).map(Self)
+    }
 }
 
 /// For `deserialize_with`: a part that is a [`View`].
 fn shared<'de, D: Deserializer<'de>, T: View>(json: D) -> Result<T, D::Error> {
     T::from_json(&exact(json)?).map_err(D::Error::custom)
-}
-
-/// The same for a part whose fields can all be missing.
-fn lenient<'de, D: Deserializer<'de>, T: View + Default>(json: D) -> Result<T, D::Error> {
-    Ok(T::from_json_lenient(&exact(json)?).unwrap_or_default())
 }

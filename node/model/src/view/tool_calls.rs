@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use agentprocess::json::{Object, Value};
-use quorate_proto::money::AmountRule;
 use quorate_proto::tools::CallOutcome;
 use quorate_proto::views::{CallEvent, KnownOutcome, OnRepeat};
+use quorate_views::View;
 use serde_json::value::RawValue;
 
 use super::actions::{Action, Actions, Objection, Show};
@@ -31,17 +31,16 @@ pub(crate) fn refusal_text(call: &CallEvent, objection: &Objection, format: AnyF
 
 pub(crate) fn as_action(call: &CallEvent) -> Action {
     let display = call.display.clone().unwrap_or_default();
-    let show = display.show.iter().filter_map(|(pointer, show)| {
-        let quorate_proto::actions::Show { title, currency, minor_units, kind, .. } =
-            quorate_proto::actions::Show::from_json(show.as_object()?);
-        Some((pointer.to_owned(), Show { title, currency, minor_units, kind }))
-    });
+    let show = display
+        .show
+        .iter()
+        .filter_map(|(pointer, show)| Some((pointer.to_owned(), Show::from_json_lenient(show).ok()?)));
     Action {
         tool: call.tool.clone(),
         arguments: call.arguments(),
         secrets: call.secrets.clone(),
         show: show.collect(),
-        amount: display.amount.as_ref().and_then(AmountRule::from_json),
+        amount: display.amount,
         headline: display.headline,
         ..Action::default()
     }

@@ -120,7 +120,7 @@ impl Shard {
         }
         let wanted = [ActionsOf { run: RUN, item }];
         let found = actions::view::of_runs(&self.store, &self.machine.definitions, self.now, ORG, &wanted, u64::MAX)?;
-        view::read(&found.first().ok_or_else(no_run)?.1).map_err(|error| Fatal(error.to_string()))
+        view::actions::read(&found.first().ok_or_else(no_run)?.1).map_err(|error| Fatal(error.to_string()))
     }
 
     /// The journal up to a revision.

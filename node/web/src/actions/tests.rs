@@ -4,8 +4,9 @@
 use agentprocess::time::Timestamp;
 use proptest::prelude::*;
 use proptest::sample::select;
+use quorate_model::view::Locale;
+use quorate_model::view::actions::read;
 use quorate_model::view::shown::Format;
-use quorate_model::view::{Locale, read};
 use quorate_proto::showing::ValueKind;
 use quorate_proto::titles::Titles;
 use serde_json::{Value, json};

@@ -188,7 +188,7 @@ impl Page {
         };
         let briefing = Briefing::new(web, &reader, (run, item), &story, &visitor.caller.id).await;
 
-        let fields = form::fields(&item.view.output, &posted, ("output", &draft.issues), clock);
+        let fields = form::fields(&item.view.output(), &posted, ("output", &draft.issues), clock);
         let issues = issue_lines(&fields, &draft.issues);
         let limit = if step.work().is_some() { Some(Limit::read(web, visitor).await?) } else { None };
         let work = limit.map(|limit| Work::new((run, item), limit, fields, &posted, &files));
@@ -237,7 +237,7 @@ impl Page {
             request: Uuid::new_v4().to_string(),
             snapshot: item.view.snapshot.clone(),
             seen: seen(run),
-            people: form::address_list(web, visitor, &item.view.output).await,
+            people: form::address_list(web, visitor, &item.view.output()).await,
             posted,
             keeper,
         };

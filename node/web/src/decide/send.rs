@@ -10,8 +10,8 @@ use axum::http::StatusCode;
 use quorate_http::http::body::{BodyReader, RequestBody};
 use quorate_http::http::upload::{Upload, encoded_file_name, is_multipart};
 use quorate_model::admin::{ErrorDetails, MadeByHandRequest, SkipActionRequest};
+use quorate_model::view::AsView;
 use quorate_proto::{Caller, RunId};
-use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
 
@@ -78,9 +78,12 @@ pub(crate) async fn receive(
         let _memory = bodies.memory.reserve_call(caller, arguments.as_bytes()).await.map_err(|_| busy())?;
         // The start form has a control for each input file.
         let input = name.strip_prefix("field.");
-        match web.call_with_text::<Stored>(caller, "upload", arguments.into_bytes()).await {
-            Ok(stored) if input.is_some() => posted.set(name, stored.id),
-            Ok(stored) => posted.add("uploaded".to_owned(), stored.id),
+        match web
+            .call_with_text::<AsView<quorate_views::server::Upload>>(caller, "upload", arguments.into_bytes())
+            .await
+        {
+            Ok(AsView(stored)) if input.is_some() => posted.set(name, stored.id),
+            Ok(AsView(stored)) => posted.add("uploaded".to_owned(), stored.id),
             Err(PageError::Refused(error)) if error.code != "retry" => {
                 let why = if error.issues.is_empty() { vec![error.message] } else { error.issues };
                 let place = input.map_or_else(|| format!("evidence {file}"), |input| format!("inputs.{input}: {file}"));
@@ -90,11 +93,6 @@ pub(crate) async fn receive(
         }
     }
     Ok((posted, issues))
-}
-
-#[derive(Deserialize)]
-struct Stored {
-    id: String,
 }
 
 /// The arguments as text. The request id depends on the file, so that sending a form twice stores its files once. It starts with
@@ -137,10 +135,10 @@ pub(super) async fn warnings(
 ) -> Result<Vec<String>, PageError> {
     let has_result = decision(posted) == Some("completed") && posted.one("decision") != Some("accepted");
     let Some(work) = run.step(item).work().filter(|_| has_result) else { return Ok(Vec::new()) };
-    let warnings = form::warn_of_strangers(web, visitor, ("output", &item.view.output), posted).await?;
+    let warnings = form::warn_of_strangers(web, visitor, ("output", &item.view.output()), posted).await?;
     let mut issues = IssueList::default();
     if !warnings.is_empty() {
-        work.output.validate("output", &form::read(&item.view.output, posted, &visitor.clock), &mut issues);
+        work.output.validate("output", &form::read(&item.view.output(), posted, &visitor.clock), &mut issues);
     }
     Ok([issues.into_vec(), warnings].concat())
 }
@@ -200,7 +198,7 @@ fn arguments(run: &str, item: &Item, posted: &Posted, clock: &Clock) -> Object {
     if chosen == "accepted" {
         return arguments;
     }
-    arguments.set("output", form::read(&item.view.output, posted, clock));
+    arguments.set("output", form::read(&item.view.output(), posted, clock));
     arguments.set("evidence", evidence(posted));
     set_if_filled(&mut arguments, "summary", posted.filled("summary"));
     if item.view.next.is_some() {

@@ -25,7 +25,7 @@ pub(super) fn start_form(run: &Run, item: &Item, clock: &Clock, follows_decision
 }
 
 fn filled(item: &Item, record: &Record, clock: &Clock) -> Posted {
-    let mut posted = form::posted(&item.view.output, &record.output(), clock);
+    let mut posted = form::posted(&item.view.output(), &record.output(), clock);
     posted.add("summary".to_owned(), record.summary.clone().unwrap_or_default());
     let (files, links): (Vec<_>, Vec<_>) = record.evidence().iter().partition(|evidence| evidence.is_file());
     for file in files {

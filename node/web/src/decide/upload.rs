@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Query, Request, State};
+use quorate_model::view::AsView;
+use quorate_views::server::DescribeAnswer;
 use serde::{Deserialize, Serialize};
 
 use super::send::{Bodies, receive};
@@ -38,15 +40,14 @@ pub(super) async fn post(
 }
 
 /// The size that a file may have.
-#[derive(Deserialize)]
 pub(super) struct Limit {
-    #[serde(rename = "maxUploadBytes")]
     pub(super) bytes: u64,
 }
 
 impl Limit {
     pub(super) async fn read(web: &Web, visitor: &Visitor) -> Result<Self, PageError> {
-        web.call(&visitor.caller, "describe", &"{}").await
+        let AsView::<DescribeAnswer>(described) = web.call(&visitor.caller, "describe", &"{}").await?;
+        Ok(Self { bytes: described.max_upload_bytes.unwrap_or(0) })
     }
 
     /// For templates. Rounded down, so that a file of this size fits.

@@ -16,6 +16,7 @@ use quorate_statemachine::catalog::read::VersionRow;
 use quorate_statemachine::shard::read::is_assigned;
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::subject::subject;
+use quorate_views::Fields as _;
 
 use crate::Web;
 use crate::error::PageError;
@@ -65,7 +66,7 @@ impl Run {
     }
 
     pub(crate) fn is_overdue(&self, item: &Item) -> bool {
-        self.view.steps.get(item.step).is_some_and(|step| step.overdue)
+        self.view.steps.get(item.step).is_some_and(|step| step.is_overdue())
     }
 
     /// The files that the run cites anywhere, each with its signed URL.
@@ -88,9 +89,7 @@ impl Run {
 
 impl Item {
     pub(crate) fn may_decide(&self, caller: &Caller) -> bool {
-        let (assigned, mut fields) = (self.view.assigned_to.clone(), Object::new());
-        fields.set("group", assigned.group).set("person", assigned.person);
-        is_assigned(caller, &fields)
+        is_assigned(caller, &self.view.assigned_to.clone().into_object())
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::{Form, Path, State};
 use axum::response::Redirect;
 use quorate_model::admin::{FoundRun, StopRequest};
+use quorate_model::view::offer_of;
 use quorate_proto::question::Offer;
 use quorate_proto::{FeatureLevels, Refusal, RunId};
 use quorate_service::operations::typed;
@@ -46,7 +47,7 @@ impl Standing {
         Ok(Self {
             can_decide,
             obstacle,
-            offer: item.view.offer(&run.offers),
+            offer: offer_of(&item.view, &run.offers),
             asked: run
                 .questions
                 .iter()

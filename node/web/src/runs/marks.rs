@@ -15,7 +15,7 @@ pub(crate) fn marks(process: &Process, view: &RunView, changes: &[Change]) -> Ru
         let state = match step.state.as_deref().unwrap_or_default() {
             "done" => MarkState::Done,
             "failed" => MarkState::Failed,
-            "ready" | "claimed" | "waiting" if step.overdue => MarkState::Overdue,
+            "ready" | "claimed" | "waiting" if step.is_overdue() => MarkState::Overdue,
             "ready" | "claimed" => MarkState::Active,
             "waiting" => MarkState::Waiting,
             _ if times_before > 0 => MarkState::Reset,

@@ -9,6 +9,7 @@
 use agentprocess::json::Value;
 use quorate_proto::FeatureLevels;
 use quorate_proto::question::{DefinitionDoubt, MovedDestination};
+use quorate_views::actions::Definition;
 
 use super::context::Context;
 use crate::shard::run::gates::Facts;
@@ -17,8 +18,6 @@ use crate::store::Fatal;
 
 const SAME: &str = "same:";
 const DIFFERS: &str = "differs:";
-/// The field of a definition.
-pub const DESTINATION: &str = "destination";
 
 pub(super) struct Comparison<'a> {
     /// Keeps [`DIFFERS`], so that the waiver of a plain hash does not cover a difference that a maker has found.
@@ -40,7 +39,8 @@ impl<'a> Comparison<'a> {
             return Ok(Self::of_schema(facts, context.has_definition(tool), stated));
         };
         let definition = context.definition(facts.journal, tool)?;
-        let from = definition.as_ref().and_then(|definition| definition.get(DESTINATION)).and_then(Value::as_str);
+        let from =
+            definition.as_ref().and_then(|definition| definition.get(Definition::DESTINATION)).and_then(Value::as_str);
         let moved = from.filter(|from| *from != to).map(|from| MovedDestination { from: from.into(), to: to.into() });
         Ok(Self { moved, ..Self::of_schema(facts, definition.is_some(), Some(schema)) })
     }

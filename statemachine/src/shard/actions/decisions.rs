@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentprocess::json::{Object, Value, canonical};
+use agentprocess::json::{Value, canonical};
 use agentprocess::truncate_for_issue;
 use quorate_proto::tools::{ToolRule, ToolRules};
 use quorate_proto::views::{self, AttributedAmendment, Replacement};
+use quorate_views::actions;
 use quorate_views::{Raw, View};
 
 use super::context::{Context, RecordedAmendment};
@@ -14,12 +15,6 @@ use crate::shard::run::event::{Amendment, Correction};
 use crate::shard::run::gates::Facts;
 use crate::shard::tools::timeline::numbers;
 use crate::store::Fatal;
-
-impl Correction {
-    pub(super) fn add_values(&self, fields: &mut Object) {
-        fields.set("pointer", self.pointer.as_str()).set("from", self.from.clone()).set("to", self.to.clone());
-    }
-}
 
 impl Amendment {
     pub(crate) fn view(&self) -> views::Amendment {
@@ -129,9 +124,7 @@ impl Round {
 
     pub(super) fn corrections_of(&self, action: u32) -> Vec<Value> {
         let show = |(pointer, Corrected { from, by }): (&String, &Corrected)| {
-            let mut fields = Object::new();
-            fields.set("pointer", pointer.as_str()).set("from", from.clone()).set("by", by.as_str());
-            Value::from(fields)
+            actions::Corrected { pointer: pointer.clone(), from: Some(from.clone()), by: by.clone() }.into_json()
         };
         self.corrected.get(&action).into_iter().flatten().map(show).collect()
     }

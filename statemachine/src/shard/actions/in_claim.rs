@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Value;
 use quorate_proto::FeatureLevels;
 use quorate_proto::tools::{ToolRule, ToolRules};
+use quorate_views::Raw;
+use quorate_views::claim::{ActionDecision, DecidedAction, OpenAction, StepActions};
 
 use super::context::{Context, RecordedAmendment};
 use super::plan::{Action, Plan};
@@ -22,43 +24,38 @@ const ARGUMENTS_BYTES_MAX: u64 = 96 * 1024;
 const AMENDMENTS_MAX: usize = 20;
 
 /// `extensions.tools.actions` of a claim. `None` if neither the rules nor the run have actions.
-pub(crate) fn of_claim(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Result<Option<Object>, Fatal> {
+pub(crate) fn of_claim(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Result<Option<StepActions>, Fatal> {
     let step = position as StepIndex;
     let id = &facts.process.steps[step].id;
     let queue = Plan::of(facts)?.queue(facts, step);
     if rules.actions().next().is_none() && queue.is_empty() {
         return Ok(None);
     }
-    let mut propose = Object::new();
-    for bound in rules.actions().filter(|bound| bound.action.proposed_in.contains(id)) {
-        propose.set(bound.tool, bound.rule.to_json());
-    }
+    let proposed = rules.actions().filter(|bound| bound.action.proposed_in.contains(id));
     let reads = rules.actions().filter(|bound| !bound.action.reads_if.0.is_empty()).map(|bound| bound.tool);
-    let mut fields = Object::new();
-    fields.set("propose", propose).set("reads", texts(reads.collect::<BTreeSet<_>>()));
+    let level = read::feature_level(facts.store())?;
+    let mut view = StepActions {
+        propose: proposed.map(|bound| (bound.tool.to_owned(), bound.rule.view())).collect(),
+        reads: reads.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect(),
+        binds_destinations: level >= FeatureLevels::EFFECTS,
+        follows_settlement: !queue.is_empty() && follows_settlement(facts, step)?,
+        ..StepActions::default()
+    };
     if rules.makes_actions(id) || !queue.is_empty() {
         let mut make = Vec::new();
         for number in state::unfinished(facts, if facts.head.test { &[] } else { &queue })? {
-            let mut entry = Object::new();
-            entry.set("action", u64::from(number)).set("tool", Action::of(facts, number)?.call.tool);
-            make.push(Value::from(entry));
+            make.push(OpenAction { action: number, tool: Action::of(facts, number)?.call.tool });
         }
-        fields.set("make", make);
+        view.make = Some(make);
     }
-    if read::feature_level(facts.store())? >= FeatureLevels::AMENDMENTS {
+    if level >= FeatureLevels::AMENDMENTS {
         let context = Context::of(facts)?;
         let mut teller = Teller { facts, rules, context: &context, position, bytes_left: ARGUMENTS_BYTES_MAX };
         let rejections = teller.rejections()?;
-        set_list(&mut fields, "decisions", [teller.amendments()?, rejections].concat());
-        fields.set("definitions", context.definitions(facts)?);
+        view.decisions = [teller.amendments()?, rejections].concat();
+        view.definitions = Some(context.definitions(facts)?);
     }
-    if read::feature_level(facts.store())? >= FeatureLevels::EFFECTS {
-        fields.set("bindsDestinations", true);
-    }
-    if !queue.is_empty() && follows_settlement(facts, step)? {
-        fields.set("followsSettlement", true);
-    }
-    Ok(Some(fields))
+    Ok(Some(view))
 }
 
 /// Whether an answer about a call has given the step back to the agents, and not a decision on its work item.
@@ -80,7 +77,7 @@ struct Teller<'a> {
 
 impl Teller<'_> {
     /// Those that are still current.
-    fn rejections(&mut self) -> Result<Vec<Value>, Fatal> {
+    fn rejections(&mut self) -> Result<Vec<ActionDecision>, Fatal> {
         let Facts { head, journal, .. } = self.facts;
         let plan = Plan::of(self.facts)?;
         let mut all = Vec::new();
@@ -89,46 +86,43 @@ impl Teller<'_> {
             let item = plan.items_of(approval).find(|item| plan.shown[item].1 < rejection.at);
             let shown = item.map(|item| plan.shown(journal, item)).transpose()?.flatten();
             let Some(shown) = shown.filter(|shown| !shown.actions.is_empty()) else { continue };
-            let mut fields = self.decision(approval, "rejected", &shown.actions)?;
-            journal.find(rejection.at, |event, _| {
+            let decision = self.decision(approval, "rejected", &shown.actions)?;
+            let (by, note) = journal.find(rejection.at, |event, _| {
                 let Event::Completed { by, record: Record::Rejected { note, .. }, .. } = event else { return None };
-                fields.set("by", by.as_str()).set("note", note.as_str());
-                Some(())
+                Some((by.clone(), note.clone()))
             })?;
-            all.push(fields.into());
+            all.push(ActionDecision { by, note, ..decision });
         }
         Ok(all)
     }
 
-    fn amendments(&mut self) -> Result<Vec<Value>, Fatal> {
+    fn amendments(&mut self) -> Result<Vec<ActionDecision>, Fatal> {
         let recorded = self.context.recorded_amendments(self.facts)?;
         let mut all = Vec::new();
         for RecordedAmendment { approval, by, amendment, .. } in
             &recorded[recorded.len().saturating_sub(AMENDMENTS_MAX)..]
         {
-            let mut fields = match &amendment.correction {
-                Some(correction) => {
-                    let mut fields = self.decision(*approval, "corrected", &[correction.action])?;
-                    correction.add_values(&mut fields);
-                    fields
-                }
+            let decision = match &amendment.correction {
+                Some(correction) => ActionDecision {
+                    pointer: Some(correction.pointer.clone()),
+                    from: Raw::new(correction.from.clone()),
+                    to: Raw::new(correction.to.clone()),
+                    ..self.decision(*approval, "corrected", &[correction.action])?
+                },
                 None => self.decision(*approval, "left_out", &amendment.left_out)?,
             };
-            fields.set("by", by.as_str()).set("note", amendment.note.as_str());
-            all.push(fields.into());
+            all.push(ActionDecision { by: by.clone(), note: amendment.note.clone(), ..decision });
         }
         Ok(all)
     }
 
-    fn decision(&mut self, approval: StepIndex, name: &str, actions: &[u32]) -> Result<Object, Fatal> {
+    fn decision(&mut self, approval: StepIndex, name: &str, actions: &[u32]) -> Result<ActionDecision, Fatal> {
         let actions = actions.iter().map(|number| self.action(*number)).collect::<Result<Vec<_>, _>>()?;
-        let mut fields = Object::new();
-        fields.set("approval", self.facts.process.steps[approval].id.as_str());
-        fields.set("decision", name).set("actions", actions);
-        Ok(fields)
+        let approval = self.facts.process.steps[approval].id.clone();
+        Ok(ActionDecision { approval, decision: name.to_owned(), actions, ..ActionDecision::default() })
     }
 
-    fn action(&mut self, number: u32) -> Result<Value, Fatal> {
+    fn action(&mut self, number: u32) -> Result<DecidedAction, Fatal> {
         let Action { row, call, .. } = Action::of(self.facts, number)?;
         let mut arguments = Value::from(call.arguments);
         // The proposer would copy a mask into its next call.
@@ -138,23 +132,8 @@ impl Teller<'_> {
             let secret = secrets::pointers(rule.and_then(ToolRule::action), definition.as_ref(), &arguments);
             secrets::mask(&mut arguments, &secret);
         }
-        let mut fields = Object::new();
-        fields.set("action", u64::from(number)).set("tool", call.tool);
-        if let Some(left) = self.bytes_left.checked_sub(value_bytes(&arguments)) {
-            self.bytes_left = left;
-            fields.set("arguments", arguments);
-        }
-        Ok(fields.into())
+        let left = self.bytes_left.checked_sub(value_bytes(&arguments));
+        self.bytes_left = left.unwrap_or(self.bytes_left);
+        Ok(DecidedAction { action: number, tool: call.tool, arguments: left.map(|_| arguments) })
     }
-}
-
-/// Leaves out an empty list.
-pub(super) fn set_list(fields: &mut Object, name: &str, items: Vec<Value>) {
-    if !items.is_empty() {
-        fields.set(name, items);
-    }
-}
-
-pub(super) fn texts<T: AsRef<str>>(texts: impl IntoIterator<Item = T>) -> Vec<Value> {
-    texts.into_iter().map(|text| text.as_ref().into()).collect()
 }

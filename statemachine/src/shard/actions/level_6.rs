@@ -3,6 +3,7 @@
 use agentprocess::json::{Number, Object, Value, canonical};
 use quorate_proto::amount::Amount;
 use quorate_proto::condition::{at, for_people};
+use quorate_views::actions::Definition;
 
 use super::correction::is_whole;
 
@@ -13,7 +14,7 @@ pub(super) fn check_correction(definition: Option<&Object>, corrected: &Value, p
 
 fn schema_at<'a>(definition: &'a Object, pointer: &str) -> Option<&'a Object> {
     let inner = |schema: &'a Value, part| at(schema, &format!("/properties/{part}")).or_else(|| at(schema, "/items"));
-    pointer.split('/').skip(1).try_fold(definition.get("inputSchema")?, inner)?.as_object()
+    pointer.split('/').skip(1).try_fold(definition.get(Definition::INPUT_SCHEMA)?, inner)?.as_object()
 }
 
 fn check_schema(schema: &Object, value: &Value) -> Result<(), String> {

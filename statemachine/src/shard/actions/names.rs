@@ -9,6 +9,8 @@ use quorate_proto::checks::places;
 use quorate_proto::condition::at;
 use quorate_proto::showing::NameSource;
 use quorate_proto::tools::{CallOutcome, ToolCall};
+use quorate_views::View;
+use quorate_views::actions::Name;
 
 use crate::shard::run::data;
 use crate::shard::run::event::{Event, Record, ToolEvent};
@@ -43,9 +45,10 @@ impl Names {
             for place in places(arguments, pattern) {
                 let names = at(arguments, &place).and_then(id_text).and_then(|id| self.known[source].get(id));
                 if let Some((text, at)) = names.filter(|names| names.len() == 1).and_then(BTreeMap::first_key_value) {
-                    let mut fields = Object::new();
-                    fields.set("text", text.as_str()).set("from", source.from.as_str()).set("at", at.to_string());
-                    found.set(place, fields);
+                    found.set(
+                        place,
+                        Name { text: text.clone(), from: source.from.clone(), at: at.to_string() }.into_json(),
+                    );
                 }
             }
         }

@@ -10,6 +10,7 @@ use quorate_proto::actions::ActionRule;
 use quorate_proto::checks::places;
 use quorate_proto::condition::at;
 use quorate_proto::showing::ValueKind;
+use quorate_views::actions::Definition;
 
 /// Replaces a secret.
 pub const MASK: &str = "[secret]";
@@ -19,7 +20,8 @@ const SCHEMAS_MAX: usize = 128;
 
 /// The pointers to the secrets in these arguments. They have no `*`, and none leads into another one.
 pub fn pointers(rule: Option<&ActionRule>, definition: Option<&Object>, arguments: &Value) -> Vec<String> {
-    let schema = definition.and_then(|definition| definition.get("inputSchema")).filter(|schema| has_mark(schema));
+    let schema =
+        definition.and_then(|definition| definition.get(Definition::INPUT_SCHEMA)).filter(|schema| has_mark(schema));
     let shown = rule.iter().flat_map(|rule| &rule.show).filter(|(_, show)| show.kind == Some(ValueKind::Secret));
     let declared: BTreeSet<_> = shown.flat_map(|(pattern, _)| places(arguments, pattern)).collect();
     if schema.is_none() && declared.is_empty() {

@@ -50,8 +50,8 @@ impl Judged<'_> {
             value: Raw::new(finding.value.clone().into()),
             count: Some(finding.count as u64),
             is_known: Some(finding.holds.is_some()),
-            money: finding.money.clone(),
-            bound: finding.bound.clone(),
+            money: finding.money.as_ref().map(Money::view),
+            bound: finding.bound.as_ref().map(Money::view),
             ..Reason::default()
         }
     }

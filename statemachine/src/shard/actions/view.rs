@@ -11,12 +11,12 @@ use quorate_proto::money::AmountRule;
 use quorate_proto::question::Question;
 use quorate_proto::tools::{ToolCall, ToolRule, ToolRules};
 use quorate_views::View as _;
+use quorate_views::actions::{self as views, Action as ActionView, Actions, PassedOver, Show};
 
 use super::amend::Amendable;
 use super::context::Context;
 use super::decisions::Round;
 use super::effects::{self, Takeover};
-use super::in_claim::{set_list, texts};
 use super::names::Names;
 use super::plan::{Action, ActionRow, Plan};
 use super::shown::{self, BoundCall};
@@ -38,8 +38,6 @@ use crate::shard::tools::conceal;
 use crate::shard::tools::masking::Secrets;
 use crate::store::{Fatal, Read};
 
-/// The field with what the limits know about the actions of an open approval.
-pub const LIMITS: &str = "limits";
 /// Of the result of each action. A run with only one action shows all that it has recorded, as for a deferred call.
 pub const RESULT_BYTES_MAX: usize = 1024;
 
@@ -69,9 +67,12 @@ pub fn of_runs(
         Secrets::of_run(store, of.run)?.except_arguments_of(view.unconfirmed_tool.as_deref()).hide(&mut content);
         let mut fields = if view.bytes_left.is_some() { content } else { Object::new() };
         if view.bytes_left.is_none() {
-            fields.set("tooLarge", count as u64);
+            fields.set(Actions::TOO_LARGE, count as u64);
         }
-        fields.set("run", of.run.to_string()).set("process", head.process.as_str()).set("test", head.test);
+        fields
+            .set(Actions::RUN, of.run.to_string())
+            .set(Actions::PROCESS, head.process.as_str())
+            .set(Actions::TEST, head.test);
         found.push((*of, fields));
     }
     Ok(found)
@@ -125,22 +126,24 @@ impl<'a> View<'a> {
     fn add_context(&mut self, fields: &mut Object) -> Result<(), Fatal> {
         let listed: BTreeSet<_> = self.plan.fixed_for(self.facts, |_| true).into_iter().collect();
         let left_out: Vec<_> = self.round.left_out.difference(&listed).copied().collect();
-        set_list(fields, "leftOut", self.actions(&left_out, None, None)?);
+        set_list(fields, Actions::LEFT_OUT, self.actions(&left_out, None, None)?);
         let mut refused = Vec::new();
         for (call, objection) in self.context.refusals(self.facts.journal)? {
             let rule = self.rules.actions().find(|bound| bound.tool == call.tool).map(|bound| bound.action);
             let mut entry = self.call(call, rule);
-            entry.set("objection", objection);
+            entry.set(ActionView::OBJECTION, objection);
             refused.push(entry.into());
         }
         // These never make an answer too large for a list.
-        for (name, items) in [("refused", refused), ("amendments", std::mem::take(&mut self.round.amendments))] {
+        for (name, items) in
+            [(Actions::REFUSED, refused), (Actions::AMENDMENTS, std::mem::take(&mut self.round.amendments))]
+        {
             if self.bytes_left >= Some(items.iter().map(value_bytes).sum()) {
                 set_list(fields, name, items);
             }
         }
         if !self.definitions.is_empty() {
-            fields.set("definitions", std::mem::take(&mut self.definitions));
+            fields.set(Actions::DEFINITIONS, std::mem::take(&mut self.definitions));
         }
         Ok(())
     }
@@ -156,14 +159,14 @@ impl<'a> View<'a> {
         secrets::mask(&mut arguments, &secret);
         let show = rule.map(|rule| show_with_amount(rule, &arguments)).unwrap_or_default();
         let mut fields = Object::new();
-        fields.set("tool", call.tool).set("arguments", arguments).set("show", show);
-        set_list(&mut fields, "secrets", texts(BTreeSet::from_iter(secret)));
+        fields.set(ActionView::TOOL, call.tool).set(ActionView::ARGUMENTS, arguments).set(ActionView::SHOW, show);
+        set_list(&mut fields, ActionView::SECRETS, texts(BTreeSet::from_iter(secret)));
         let Some(rule) = rule else { return fields };
         if let Some(amount) = &rule.amount {
-            fields.set("amount", amount.to_json());
+            fields.set(ActionView::AMOUNT, amount.to_json());
         }
-        set_if_some(&mut fields, "headline", rule.headline.as_deref());
-        set_if_some(&mut fields, "validFor", rule.valid_for.map(period_text).as_deref());
+        set_if_some(&mut fields, ActionView::HEADLINE, rule.headline.as_deref());
+        set_if_some(&mut fields, ActionView::VALID_FOR, rule.valid_for.map(period_text).as_deref());
         fields
     }
 
@@ -179,7 +182,7 @@ impl<'a> View<'a> {
             self.result_bytes_max = usize::MAX;
         }
         let mut fields = Object::new();
-        fields.set("actions", self.actions(&numbers, None, None)?).set("reasons", self.reasons(None)?);
+        fields.set(Actions::ACTIONS, self.actions(&numbers, None, None)?).set(Actions::REASONS, self.reasons(None)?);
         Ok((numbers.len(), fields))
     }
 
@@ -206,27 +209,29 @@ impl<'a> View<'a> {
         let present: BTreeSet<_> = shown.actions.iter().copied().collect();
         let replaced: Vec<_> =
             before.difference(&present).copied().filter(|it| !self.round.left_out.contains(it)).collect();
-        fields.set("actions", self.actions(&shown.actions, Some(&shown), Some(&before))?);
-        fields.set("replaced", self.actions(&replaced, previous.as_ref(), None)?).set("isAgain", !before.is_empty());
-        fields.set("expectsActions", shown.rules.actions().next().is_some());
+        fields.set(Actions::ACTIONS, self.actions(&shown.actions, Some(&shown), Some(&before))?);
+        fields
+            .set(Actions::REPLACED, self.actions(&replaced, previous.as_ref(), None)?)
+            .set(Actions::IS_AGAIN, !before.is_empty());
+        fields.set(Actions::EXPECTS_ACTIONS, shown.rules.actions().next().is_some());
         // The rest would show the run's present state, and not what the person saw.
         if let Some(step) = open {
             let made = self.begun_besides(&shown.actions)?;
-            fields.set("made", self.actions(&made, None, None)?).set("calls", self.calls(&shown)?);
-            fields.set("reasons", self.reasons(Some(&process.steps[step].id))?);
-            fields.set("unseenTools", texts(shown::unseen_tools(process, &self.rules, step)));
+            fields.set(Actions::MADE, self.actions(&made, None, None)?).set(Actions::CALLS, self.calls(&shown)?);
+            fields.set(Actions::REASONS, self.reasons(Some(&process.steps[step].id))?);
+            fields.set(Actions::UNSEEN_TOOLS, texts(shown::unseen_tools(process, &self.rules, step)));
             let voiding = Voiding::of(self.facts, &self.plan, &present)?;
             let ids = |steps: &[StepIndex]| texts(steps.iter().map(|step| &process.steps[*step].id));
-            set_list(&mut fields, "voids", ids(&voiding.given));
-            set_list(&mut fields, "returnsTo", ids(&voiding.before(self.facts, step)));
+            set_list(&mut fields, Actions::VOIDS, ids(&voiding.given));
+            set_list(&mut fields, Actions::RETURNS_TO, ids(&voiding.before(self.facts, step)));
             let can_correct = self.rules.actions().any(|bound| !bound.action.correctable.is_empty());
             let rules = can_correct.then(|| rules::get(self.facts.store(), &head.org, &head.process)).transpose()?;
             if rules.as_ref().map_or(Ok(false), |rules| four_eyes::excludes_correctors(self.facts.store(), rules))? {
-                fields.set("excludesCorrectors", true);
+                fields.set(Actions::EXCLUDES_CORRECTORS, true);
             }
             // The node fills it, since the counters are in other shards.
             if !shown.actions.is_empty() && self.rules.limits().next().is_some() {
-                fields.set(LIMITS, Vec::<Value>::new());
+                fields.set(Actions::LIMITS, Vec::<Value>::new());
             }
         }
         Ok((shown.actions.len(), fields))
@@ -245,13 +250,13 @@ impl<'a> View<'a> {
             (None, Some(question)) => shown::of_question(self.facts, &self.rules, &self.plan, step, item, question)?,
             (None, None) => return Ok((0, fields)),
         };
-        fields.set("actions", self.actions(&shown.actions, Some(&shown), None)?).set("isQuestion", true);
+        fields.set(Actions::ACTIONS, self.actions(&shown.actions, Some(&shown), None)?).set(Actions::IS_QUESTION, true);
         if is_open {
-            fields.set("calls", self.calls(&shown)?);
+            fields.set(Actions::CALLS, self.calls(&shown)?);
         }
         let mut earlier = question.as_ref().map(Question::earlier_actions).unwrap_or_default();
         earlier.retain(|number| !shown.actions.contains(number));
-        set_list(&mut fields, "made", self.actions(&earlier, None, None)?);
+        set_list(&mut fields, Actions::MADE, self.actions(&earlier, None, None)?);
         Ok((shown.actions.len(), fields))
     }
 
@@ -319,33 +324,33 @@ impl<'a> View<'a> {
             let rule = shown.map_or(&self.rules, |shown| &shown.rules).rule(made_in, &call.tool);
             let rule = rule.and_then(ToolRule::action);
             let mut fields = self.call(call, rule);
-            let arguments = fields.get("arguments").unwrap_or(&Value::Null);
+            let arguments = fields.get(ActionView::ARGUMENTS).unwrap_or(&Value::Null);
             let needs = Vec::from_iter(references::needed(arguments));
             let names = rule.map(|rule| self.names.of_call(facts, rule, arguments)).transpose()?;
             if let Some(names) = names.filter(|names| !names.is_empty()) {
-                fields.set("names", names);
+                fields.set(ActionView::NAMES, names);
             }
-            fields.set("action", u64::from(*number)).set("state", name);
-            fields.set("proposedIn", proposed_in.as_str()).set("madeIn", made_in.as_str());
-            set_list(&mut fields, "needs", needs.iter().copied().map(u32::into_json).collect());
-            set_list(&mut fields, "correctable", texts(correctable));
-            set_list(&mut fields, "corrected", self.round.corrections_of(*number));
+            fields.set(ActionView::ACTION, u64::from(*number)).set(ActionView::STATE, name);
+            fields.set(ActionView::PROPOSED_IN, proposed_in.as_str()).set(ActionView::MADE_IN, made_in.as_str());
+            set_list(&mut fields, ActionView::NEEDS, needs.iter().copied().map(u32::into_json).collect());
+            set_list(&mut fields, ActionView::CORRECTABLE, texts(correctable));
+            set_list(&mut fields, ActionView::CORRECTED, self.round.corrections_of(*number));
             if let Some(Takeover { by, at }) = takeover {
-                let mut completion = Object::new();
-                completion.set("by", by).set("at", at.to_string());
-                fields.set("passedOver", completion);
+                fields.set(ActionView::PASSED_OVER, PassedOver { by, at: at.to_string() }.into_json());
             }
             if let Some(before) = before {
-                fields.set("isNew", !before.contains(number));
+                fields.set(ActionView::IS_NEW, !before.contains(number));
             }
             if let State::Called(call, _) = state {
                 let mut result = state.result(facts)?;
                 if let Some(result) = &mut result {
                     conceal::cut(result, self.result_bytes_max);
                 }
-                fields.set("call", u64::from(call)).set("result", result.as_ref().map(|result| result.text.as_str()));
+                fields
+                    .set(ActionView::CALL, u64::from(call))
+                    .set(ActionView::RESULT, result.as_ref().map(|result| result.text.as_str()));
                 if result.is_some_and(|result| result.is_cut) {
-                    fields.set("resultCut", true);
+                    fields.set(ActionView::RESULT_CUT, true);
                 }
             }
             all.push(Value::from(fields));
@@ -361,22 +366,19 @@ impl<'a> View<'a> {
         for bound in shown::bound_calls(&shown.rules) {
             let BoundCall { step, tool, approved } = bound;
             let rule = tool.map(|(_, rule)| rule);
-            let mut paths = Object::new();
-            for (name, path) in &approved.values {
-                paths.set(name.as_str(), path.as_str());
-            }
-            let free = match rule {
-                Some(rule) => rule.names_arguments().then(|| texts(&rule.free)),
-                None => Some(Vec::new()),
+            let call = views::BoundCall {
+                step: step.to_owned(),
+                tool: tool.map(|(tool, _)| tool.to_owned()),
+                arguments: bound.values(self.facts)?,
+                paths: approved.values.clone(),
+                free: match rule {
+                    Some(rule) => rule.names_arguments().then(|| rule.free.iter().cloned().collect()),
+                    None => Some(Vec::new()),
+                },
+                count: rule.and_then(|rule| rule.calls),
+                secret: tool.is_some_and(|(tool, _)| self.rules.is_secret(tool)),
             };
-            let mut fields = Object::new();
-            fields
-                .set("step", step)
-                .set("tool", tool.map(|(tool, _)| tool))
-                .set("arguments", bound.values(self.facts)?);
-            fields.set("paths", paths).set("free", free).set("count", rule.and_then(|rule| rule.calls.map(u64::from)));
-            fields.set("secret", tool.is_some_and(|(tool, _)| self.rules.is_secret(tool)));
-            all.push(Value::from(fields));
+            all.push(call.into_json());
             if !self.fits(&all[all.len() - 1]) {
                 break;
             }
@@ -413,8 +415,19 @@ fn show_with_amount(rule: &ActionRule, arguments: &Value) -> Object {
     };
     if let Some(amount) = rule.amount.as_ref().filter(is_read_alike) {
         let mut fields = show.get(&amount.at).and_then(Value::as_object).cloned().unwrap_or_default();
-        fields.set("currency", amount.currency.as_str()).set("minor_units", amount.minor_units);
+        fields.set(Show::CURRENCY, amount.currency.as_str()).set(Show::MINOR_UNITS, amount.minor_units);
         show.set(amount.at.as_str(), fields);
     }
     show
+}
+
+/// Leaves out an empty list.
+fn set_list(fields: &mut Object, name: &str, items: Vec<Value>) {
+    if !items.is_empty() {
+        fields.set(name, items);
+    }
+}
+
+fn texts<T: AsRef<str>>(texts: impl IntoIterator<Item = T>) -> Vec<Value> {
+    texts.into_iter().map(|text| text.as_ref().into()).collect()
 }

@@ -12,6 +12,7 @@ use quorate_proto::controls::Controls;
 use quorate_proto::shard::Submission;
 use quorate_proto::tools::{CallOutcome, ToolCall, Try};
 use quorate_proto::{Claim, FeatureLevels, RunId, codec};
+use quorate_views::claim::{ClaimAnswer, Extensions};
 
 use crate::shard::actions::{judge, propose};
 use crate::shard::refuse::CommandError;
@@ -133,16 +134,17 @@ impl<'a> Trial<'a> {
             .as_object()
             .cloned()
             .unwrap_or_default();
-        let of = |claim: &Object| claim.get("extensions").and_then(Value::as_object).cloned().unwrap_or_default();
+        let of =
+            |claim: &Object| claim.get(ClaimAnswer::EXTENSIONS).and_then(Value::as_object).cloned().unwrap_or_default();
         let mut extensions = of(&old);
-        extensions.remove("tools");
-        if let Some(tools) = of(&new).remove("tools") {
-            extensions.set("tools", tools);
+        extensions.remove(Extensions::TOOLS);
+        if let Some(tools) = of(&new).remove(Extensions::TOOLS) {
+            extensions.set(Extensions::TOOLS, tools);
         }
-        for (name, value) in new.iter().filter(|(name, _)| ["step", "body"].contains(name)) {
+        for (name, value) in new.iter().filter(|(name, _)| [ClaimAnswer::STEP, ClaimAnswer::BODY].contains(name)) {
             old.set(name, value.clone());
         }
-        old.set("extensions", (!extensions.is_empty()).then_some(extensions));
+        old.set(ClaimAnswer::EXTENSIONS, (!extensions.is_empty()).then_some(extensions));
         Ok(old)
     }
 

@@ -2,6 +2,8 @@
 
 use agentprocess::json::Object;
 use quorate_proto::{Page, RunFilter, RunId, RunListItem, RunsKey};
+use quorate_views::Fields;
+use quorate_views::run::ListedRun;
 
 use super::run_lists::{RunList, RunLists};
 use crate::shard::access::Sight;
@@ -65,13 +67,15 @@ pub(crate) fn listed_head(store: &dyn Read, run: RunId) -> Result<Head, Fatal> {
 }
 
 pub(crate) fn item(store: &dyn Read, head: &Head) -> Result<RunListItem, Fatal> {
-    let mut fields = Object::new();
-    fields.set("id", head.run.to_string()).set("process", head.process.as_str());
-    fields.set("version", u64::from(head.version)).set("state", head.state().as_str());
-    fields.set("outcome", head.ended.as_ref().and_then(|e| e.outcome.clone()));
-    fields.set("startedAt", head.started_at.to_string()).set("updatedAt", head.updated_at.to_string());
-    if head.input_bytes <= INPUTS_BYTES_MAX {
-        fields.set("inputs", run_inputs(store, head.run)?);
-    }
-    Ok(RunListItem { item: fields, input_bytes: head.input_bytes })
+    let run = ListedRun {
+        id: head.run.to_string(),
+        process: head.process.clone(),
+        version: head.version,
+        state: head.state().as_str().to_owned(),
+        outcome: head.ended.as_ref().and_then(|ended| ended.outcome.clone()),
+        started_at: head.started_at.to_string(),
+        updated_at: head.updated_at.to_string(),
+        inputs: (head.input_bytes <= INPUTS_BYTES_MAX).then(|| run_inputs(store, head.run)).transpose()?,
+    };
+    Ok(RunListItem { item: run.into_object(), input_bytes: head.input_bytes })
 }

@@ -4,6 +4,7 @@ use agentprocess::json::{self, Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{DataPath, Process};
 use quorate_views::record::{self as views, Evidence, StepDecision};
+use quorate_views::run::{Data, StepEntry};
 use quorate_views::{Fields, Raw, View};
 use sha2::{Digest, Sha256};
 
@@ -22,9 +23,7 @@ pub fn run_data(head: &Head, process: &Process, journal: &Journal) -> Result<Val
             steps.set(step.id.as_str(), entry);
         }
     }
-    let mut data = Object::new();
-    data.set("inputs", inputs(journal)?).set("steps", steps);
-    Ok(data.into())
+    Ok(Data { inputs: inputs(journal)?, steps }.into_json())
 }
 
 /// `snapshot` of the run view: SHA-256 over the NUM-COMPARE form of run data (SNAP-HASH).
@@ -159,12 +158,12 @@ fn step_data(state: &StepHead, journal: &Journal) -> Result<Option<Object>, Fata
     if let Some(current) = state.current {
         entry = record_at(current.at, journal)?.into_object();
     } else if let Some(check) = state.check.escalated {
-        entry.set("check", escalation(check.at, journal)?.verdict);
+        entry.set(views::Record::CHECK, escalation(check.at, journal)?.verdict);
     } else if state.history.is_empty() {
         return Ok(None);
     }
     let history = state.history.iter().map(|c| record_at(c.at, journal).map(View::into_json));
-    entry.set("history", history.collect::<Result<Vec<_>, _>>()?);
+    entry.set(StepEntry::HISTORY, history.collect::<Result<Vec<_>, _>>()?);
     Ok(Some(entry))
 }
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::json::Object;
 use agentprocess::{FieldType, IssueList, Process, truncate_for_issue};
 use quorate_proto::{CheckedInput, FileId, InputCheck, InputFile, RunId, codec};
-use quorate_views::{OrderedMap, View, input_file};
+use quorate_views::{OrderedMap, input_file};
 
 use super::change::WriteBatch;
 use super::data::hex;
@@ -70,15 +70,7 @@ pub fn of_run(journal: &Journal) -> Result<InputFiles, Fatal> {
     Ok(files)
 }
 
-/// Sets `inputFiles`, without URLs, if the run has any.
-pub(crate) fn add_to(fields: &mut Object, journal: &Journal) -> Result<(), Fatal> {
-    let files = views(journal)?;
-    if !files.0.is_empty() {
-        fields.set("inputFiles", files.into_json());
-    }
-    Ok(())
-}
-
+/// The files without their URLs.
 pub(crate) fn views(journal: &Journal) -> Result<OrderedMap<input_file::InputFile>, Fatal> {
     Ok(of_run(journal)?.into_iter().map(|(input, file)| (input, view(file))).collect())
 }

@@ -2,9 +2,10 @@
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
-use agentprocess::{EvidenceKind, Next, Process, StepKind, Work};
+use agentprocess::{Next, Process, StepKind, Work};
 use quorate_proto::views::Assignee;
-use quorate_views::View;
+use quorate_views::work_item::{self as views, Decide, Escalation, Note, Route, SuggestedCall, WorkItem};
+use quorate_views::{Raw, View};
 
 use crate::shard::actions::plan;
 use crate::shard::questions::note;
@@ -34,28 +35,37 @@ pub fn decisions(kind: &StepKind, escalated: bool) -> &'static [&'static str] {
     }
 }
 
-/// Sets `output`, `evidence` and `next` of a claim or work item (REQ-NULL).
-pub fn set_requirements(fields: &mut Object, process: &Process, work: Option<&Work>) {
-    fields.set("output", work.and_then(|w| w.output.source.clone()));
-    fields.set("evidence", work.and_then(|w| w.evidence.as_ref()).map(|kinds| evidence_kinds(kinds)));
-    fields.set("next", work.and_then(|w| routes(process, &w.next)));
+/// The declared fields. This and the next two requirements are `null` if a step has none (REQ-NULL).
+pub(crate) fn output_fields(work: &Work) -> Option<Object> {
+    work.output.source.clone()
 }
 
-/// `handoff`, or `null` if it has no parts.
-pub fn handoff(handoff: &Handoff, journal: &Journal) -> Result<Value, Fatal> {
-    let mut fields = Object::new();
+pub(crate) fn evidence_kinds(work: &Work) -> Option<Vec<String>> {
+    Some(work.evidence.as_ref()?.iter().map(|kind| kind.as_str().to_owned()).collect())
+}
+
+pub(crate) fn routes(process: &Process, work: &Work) -> Option<Vec<Route>> {
+    let Next::Choice(routes) = &work.next else { return None };
+    let route =
+        |route: &agentprocess::Route| Route { to: process.target_name(route.to).to_owned(), when: route.when.clone() };
+    Some(routes.iter().map(route).collect())
+}
+
+/// `None` if it has no parts.
+pub fn handoff(handoff: &Handoff, journal: &Journal) -> Result<Option<views::Handoff>, Fatal> {
+    let mut view = views::Handoff::default();
     if let Some(place) = handoff.progress {
         let progress = |event: &Event, _| {
             let (Event::Renewed { progress: note, .. } | Event::GivenBack { note, .. }) = event else { return None };
             note.clone()
         };
-        fields.set("progress", journal.find(place, progress)?);
+        view.progress = Some(journal.find(place, progress)?);
     }
     if let Some(place) = handoff.returned {
         let returned = |event: &Event, at| {
             if let Event::Returned { note, by, .. } = event { Some(signed_note(note, by, at)) } else { None }
         };
-        fields.set("returned", journal.find(place, returned)?);
+        view.returned = Some(journal.find(place, returned)?);
     }
     if let Some(place) = handoff.issues {
         let issues = |event: &Event, _| {
@@ -64,11 +74,8 @@ pub fn handoff(handoff: &Handoff, journal: &Journal) -> Result<Value, Fatal> {
             }
             if let Event::CheckEscalated(escalation) = event { Some(escalation.issues.clone()) } else { None }
         };
-        let issues = journal.find(place, issues)?;
         // There are none if the evaluator did not answer.
-        if !issues.is_empty() {
-            fields.set("issues", issues.into_iter().map(Value::from).collect::<Vec<_>>());
-        }
+        view.issues = journal.find(place, issues)?;
     }
     if let Some(place) = handoff.check {
         let verdict = |event: &Event, _| {
@@ -77,9 +84,11 @@ pub fn handoff(handoff: &Handoff, journal: &Journal) -> Result<Value, Fatal> {
             }
             if let Event::CheckEscalated(escalation) = event { Some(escalation.verdict.clone()) } else { None }
         };
-        fields.set("check", journal.find(place, verdict)?);
+        view.check = Raw::stored(Some(&journal.find(place, verdict)?));
     }
-    Ok(if fields.is_empty() { Value::Null } else { fields.into() })
+    let has_parts =
+        view.progress.is_some() || view.returned.is_some() || !view.issues.is_empty() || view.check.is_present();
+    Ok(has_parts.then_some(view))
 }
 
 /// A work item, for `get_run` and `get_work`.
@@ -89,31 +98,32 @@ pub fn work_item(
     (position, item): (usize, &ItemHead),
     journal: &Journal,
     snapshot: &str,
-) -> Result<Value, Fatal> {
+) -> Result<WorkItem, Fatal> {
     let (step, state) = (&process.steps[position], &head.steps[position]);
     let id = quorate_proto::WorkItemId { run: head.run, number: item.number }.to_string();
-    let mut fields = Object::new();
-    fields.set("id", id.as_str()).set("stepId", step.id.as_str()).set("kind", step.kind_name());
     let allowed = plan::text_of_item(Facts::stored(process, head, journal), position, item.number)?;
     let warning = if matches!(step.kind, StepKind::Approve { .. }) { lost_run(journal)? } else { String::new() };
-    fields.set("text", step.text().map(|text| format!("{text}{warning}{allowed}")));
-    set_requirements(&mut fields, process, step.work());
-    fields.set("handoff", handoff(&state.handoff, journal)?);
-    fields.set("assignedTo", assigned_to(&item.assigned)).set("snapshot", snapshot);
-    fields.set("due", state.due.map(|due| due.to_string()));
-    fields.set("escalation", item.escalation.map(|place| escalation(place, journal)).transpose()?);
-    if head.test {
-        fields.set("mode", "test");
-    }
     let mut arguments = Object::new();
-    arguments.set("runId", head.run.to_string()).set("workItemId", id).set("snapshot", snapshot);
+    arguments.set("runId", head.run.to_string()).set("workItemId", id.as_str()).set("snapshot", snapshot);
     arguments.set("requestId", NEW_REQUEST_ID);
-    let mut decide = Object::new();
-    let offered = decisions(&step.kind, item.escalation.is_some());
-    decide.set("tool", "decide").set("arguments", arguments);
-    decide.set("decisions", offered.iter().map(|d| Value::from(*d)).collect::<Vec<_>>());
-    fields.set("decide", decide);
-    Ok(fields.into())
+    let decisions = decisions(&step.kind, item.escalation.is_some()).iter().map(|name| (*name).to_owned()).collect();
+    let work = step.work();
+    Ok(WorkItem {
+        id,
+        step_id: step.id.clone(),
+        kind: step.kind_name().to_owned(),
+        text: format!("{}{warning}{allowed}", step.text().unwrap_or_default()),
+        output: work.and_then(output_fields),
+        evidence: work.and_then(evidence_kinds),
+        next: work.and_then(|work| routes(process, work)),
+        handoff: handoff(&state.handoff, journal)?,
+        assigned_to: Assignee::from(&item.assigned),
+        snapshot: snapshot.to_owned(),
+        due: state.due.map(|due| due.to_string()),
+        escalation: item.escalation.map(|place| escalation(place, journal)).transpose()?,
+        mode: head.test.then(|| "test".to_owned()),
+        decide: Decide { call: SuggestedCall { tool: "decide".to_owned(), arguments }, decisions },
+    })
 }
 
 /// Tells an approver what a lost run has done that this one may repeat. Empty for other runs.
@@ -126,12 +136,10 @@ fn lost_run(journal: &Journal) -> Result<String, Fatal> {
 }
 
 /// The `claim` call that claims a step.
-pub fn claim_call(head: &Head, step_id: &str) -> Object {
+pub fn claim_call(head: &Head, step_id: &str) -> SuggestedCall {
     let mut arguments = Object::new();
     arguments.set("runId", head.run.to_string()).set("stepId", step_id).set("requestId", NEW_REQUEST_ID);
-    let mut call = Object::new();
-    call.set("tool", "claim").set("arguments", arguments);
-    call
+    SuggestedCall { tool: "claim".to_owned(), arguments }
 }
 
 pub fn mode(head: &Head) -> &'static str {
@@ -143,32 +151,11 @@ pub fn overdue(due: Option<Timestamp>, at: Timestamp) -> bool {
     due.is_some_and(|due| at >= due)
 }
 
-fn evidence_kinds(kinds: &[EvidenceKind]) -> Vec<Value> {
-    kinds.iter().map(|kind| kind.as_str().into()).collect()
-}
-
-fn routes(process: &Process, next: &Next) -> Option<Vec<Value>> {
-    match next {
-        Next::One(_) => None,
-        Next::Choice(routes) => {
-            let route = |r: &agentprocess::Route| {
-                let mut fields = Object::new();
-                fields.set("to", process.target_name(r.to));
-                if let Some(when) = &r.when {
-                    fields.set("when", when.as_str());
-                }
-                Value::from(fields)
-            };
-            Some(routes.iter().map(route).collect())
-        }
-    }
-}
-
 pub(crate) fn assigned_to(assigned: &Assigned) -> Value {
     Assignee::from(assigned).into_json()
 }
 
-pub(crate) fn escalation(place: Pointer, journal: &Journal) -> Result<Value, Fatal> {
+pub(crate) fn escalation(place: Pointer, journal: &Journal) -> Result<Escalation, Fatal> {
     let escalation = |event: &Event, at| {
         if let Event::Escalated { note, by, .. } = event {
             return Some((signed_note(note, by, at), None));
@@ -179,12 +166,13 @@ pub(crate) fn escalation(place: Pointer, journal: &Journal) -> Result<Value, Fat
         let Event::CheckEscalated(check) = event else { return None };
         Some((signed_note(&check_note(&check.issues), SERVER, at), Some((check.clone(), at))))
     };
-    let (mut fields, check) = journal.find(place, escalation)?;
+    let (Note { note, by, at }, check) = journal.find(place, escalation)?;
+    let mut view = Escalation { note, by, at, check: Raw::default(), candidate: None };
     if let Some((check, at)) = check {
-        let candidate = data::record(&Record::Work(check.candidate), &check.by, at, journal)?;
-        fields.set("check", check.verdict).set("candidate", candidate.into_json());
+        view.check = Raw::stored(Some(&check.verdict));
+        view.candidate = Some(data::record(&Record::Work(check.candidate), &check.by, at, journal)?);
     }
-    Ok(fields.into())
+    Ok(view)
 }
 
 /// Tells a person why a check escalated the step (CHK-UNSURE).
@@ -195,8 +183,6 @@ fn check_note(issues: &[String]) -> String {
     format!("Check unsure\n{}", issues.join("\n"))
 }
 
-fn signed_note(note: &str, by: &str, at: Timestamp) -> Object {
-    let mut fields = Object::new();
-    fields.set("note", note).set("by", by).set("at", at.to_string());
-    fields
+fn signed_note(note: &str, by: &str, at: Timestamp) -> Note {
+    Note { note: note.to_owned(), by: by.to_owned(), at: at.to_string() }
 }

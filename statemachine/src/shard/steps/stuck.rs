@@ -11,6 +11,7 @@ use agentprocess::Assignee;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::{Page, StuckCause, StuckList, WorkFilter, WorkKey, WorkListItem, codec};
+use quorate_views::View;
 use serde::{Deserialize, Serialize};
 
 use super::item::{escalation, handoff};
@@ -350,9 +351,9 @@ fn item(
     if matches!(list, StuckList::UnsettledCalls { .. }) {
         fields.set("calls", for_people::at_place(store, definitions, &head, place, at)?);
     }
-    fields.set("handoff", handoff(&state.handoff, &journal)?);
+    fields.set("handoff", handoff(&state.handoff, &journal)?.into_json());
     let escalated = state.item.as_ref().and_then(|item| item.escalation);
-    fields.set("escalation", escalated.map(|place| escalation(place, &journal)).transpose()?);
+    fields.set("escalation", escalated.map(|place| escalation(place, &journal)).transpose()?.into_json());
     if escalated.is_some() {
         offers::add_to_row(&Change::open(store, definitions, head.clone(), at)?, position, &mut fields)?;
     }

@@ -4,16 +4,18 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Value;
 use agentprocess::time::Timestamp;
 use quorate_proto::{Caller, CallerKind, Page, PageSize, WorkKey, WorkListItem};
+use quorate_views::Fields;
+use quorate_views::work_item::{AssignedItem, ReadyItem};
 
 use super::item::{self, mode, overdue};
 use super::repeated_leases;
 use crate::shard::access::agents::{self, ReadySteps};
 use crate::shard::people::decidable;
 use crate::shard::run::data;
-use crate::shard::run::head::{Assigned, Head};
+use crate::shard::run::head::Assigned;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Key;
@@ -25,10 +27,6 @@ use crate::store::{Fatal, Read};
 /// A work item contains a hash over all data of its run. This many bytes of run data count as one byte of the page, so
 /// that one page does not read the data of many large runs.
 const RUN_DATA_BYTES_PER_PAGE_BYTE: u64 = 8;
-
-/// An agent's item has this field while its step is deferred (LEASE-REPEATED). Only the node that merges the pages of all shards knows
-/// whether other work is ready. It removes the field.
-pub const DEFERRED: &str = "deferred";
 
 /// The caller's oldest work after `after`.
 pub fn work_page(
@@ -134,33 +132,39 @@ pub fn list_item(
     let journal = Journal::new(store, key.run);
     let position = key.position as usize;
     let (step, state) = process.steps.get(position).zip(head.steps.get(position)).ok_or_else(no_work)?;
-    let (mut fields, mut run_data_bytes) = (Object::new(), 0);
-    fields.set("runId", head.run.to_string());
-    match kind {
-        CallerKind::Agent => {
-            fields.set("stepId", step.id.as_str());
-            run_fields(&mut fields, &head);
-            fields.set("readySince", state.ready_since.to_string()).set("due", state.due.map(|d| d.to_string()));
-            fields.set("overdue", overdue(state.due, at)).set("handoff", item::handoff(&state.handoff, &journal)?);
-            fields.set("claim", item::claim_call(&head, &step.id));
-            if repeated_leases::is_deferred(store, &head, position, at)? {
-                fields.set(DEFERRED, true);
-            }
+    let mut run_data_bytes = 0;
+    let fields = match kind {
+        CallerKind::Agent => ReadyItem {
+            run_id: head.run.to_string(),
+            step_id: step.id.clone(),
+            process: head.process.clone(),
+            version: head.version,
+            mode: mode(&head).to_owned(),
+            ready_since: state.ready_since.to_string(),
+            due: state.due.map(|due| due.to_string()),
+            overdue: overdue(state.due, at),
+            handoff: item::handoff(&state.handoff, &journal)?,
+            claim: item::claim_call(&head, &step.id),
+            deferred: repeated_leases::is_deferred(store, &head, position, at)?,
         }
+        .into_object(),
         CallerKind::Human => {
-            run_fields(&mut fields, &head);
             let open = state.item.as_ref().ok_or_else(no_work)?;
             run_data_bytes = data::bytes(&head, process);
             let snapshot = data::snapshot(&data::run_data(&head, process, &journal)?);
-            fields.set("workItem", item::work_item(&head, process, (position, open), &journal, &snapshot)?);
+            let mut fields = AssignedItem {
+                run_id: head.run.to_string(),
+                process: head.process.clone(),
+                version: head.version,
+                mode: mode(&head).to_owned(),
+                work_item: item::work_item(&head, process, (position, open), &journal, &snapshot)?,
+            }
+            .into_object();
             Secrets::of_run(store, head.run)?.hide(&mut fields);
+            fields
         }
-    }
+    };
     let item = Value::from(fields);
     let bytes = data::value_bytes(&item) + run_data_bytes / RUN_DATA_BYTES_PER_PAGE_BYTE;
     Ok(WorkListItem { item, bytes })
-}
-
-fn run_fields(fields: &mut Object, head: &Head) {
-    fields.set("process", head.process.as_str()).set("version", u64::from(head.version)).set("mode", mode(head));
 }

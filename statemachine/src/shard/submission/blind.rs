@@ -6,6 +6,8 @@ use agentprocess::json::Value;
 use agentprocess::time::Timestamp;
 use agentprocess::{Process, StepIndex, StepKind};
 use quorate_proto::RunId;
+use quorate_views::record;
+use quorate_views::run::{Data, RunAnswer};
 use sha2::{Digest, Sha256};
 
 use crate::shard::finish::finish;
@@ -101,8 +103,9 @@ pub fn hide_in_view(hidden: &[Hidden], view: &mut Value) {
         if let Value::Object(fields) = value { fields.get_mut(name) } else { None }
     }
     for Hidden { id, .. } in hidden {
-        if let Some(Value::Object(record)) = ["data", "steps", id].into_iter().try_fold(&mut *view, field) {
-            record.remove("check");
+        if let Some(Value::Object(record)) = [RunAnswer::DATA, Data::STEPS, id].into_iter().try_fold(&mut *view, field)
+        {
+            record.remove(record::Record::CHECK);
         }
     }
 }

@@ -3,6 +3,7 @@
 use agentprocess::Question;
 use agentprocess::json::{Object, Value};
 use quorate_proto::RunRevision;
+use quorate_views::run::Data;
 
 use crate::shard::run::data;
 use crate::shard::run::head::Head;
@@ -70,7 +71,7 @@ pub fn truncate<'a>(data: &mut Value, oldest_first: impl Iterator<Item = &'a str
         return false;
     }
     let Value::Object(data) = data else { return false };
-    if let Some(Value::Object(steps)) = data.get_mut("steps") {
+    if let Some(Value::Object(steps)) = data.get_mut(Data::STEPS) {
         for id in oldest_first {
             if bytes <= bytes_max {
                 return true;
@@ -82,7 +83,7 @@ pub fn truncate<'a>(data: &mut Value, oldest_first: impl Iterator<Item = &'a str
         }
     }
     if bytes > bytes_max {
-        data.set("inputs", Object::new());
+        data.set(Data::INPUTS, Object::new());
     }
     true
 }

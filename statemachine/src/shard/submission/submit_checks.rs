@@ -5,6 +5,7 @@ use agentprocess::json::{Object, Value};
 use agentprocess::{EvidenceKind, same_person};
 use quorate_proto::shard::Token;
 use quorate_proto::{Caller, CallerKind, RunId, WorkItemId};
+use quorate_views::work_item::Assignee;
 
 use crate::shard::people::assignee::is_assignee;
 use crate::shard::run::data;
@@ -58,8 +59,9 @@ pub fn candidate_evidence(
 /// Whether the caller may decide a work item with this `assignedTo`.
 pub fn is_assigned(caller: &Caller, assigned_to: &Object) -> bool {
     let text = |name| assigned_to.get(name).and_then(Value::as_str).map(str::to_owned);
-    let person = text("person").into_iter().flat_map(|who| [Assigned::Person(who.clone()), Assigned::Identity(who)]);
-    text("group").map(Assigned::Group).into_iter().chain(person).any(|assigned| can_decide(caller, &assigned))
+    let person =
+        text(Assignee::PERSON).into_iter().flat_map(|who| [Assigned::Person(who.clone()), Assigned::Identity(who)]);
+    text(Assignee::GROUP).map(Assigned::Group).into_iter().chain(person).any(|assigned| can_decide(caller, &assigned))
 }
 
 /// Whether a work item is assigned to the caller, by the caller's current groups (GROUP-LIVE).

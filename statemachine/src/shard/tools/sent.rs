@@ -1,8 +1,8 @@
 //! Lists the calls of a claim that have reached their tools. A gateway finds those of its other replicas there.
 
-use agentprocess::json::{Object, Value};
 use quorate_proto::shard::Token;
 use quorate_proto::tools::{CallOutcome, ToolCall};
+use quorate_views::claim::SentCall;
 
 use crate::shard::run::event::{Event, ToolEvent};
 use crate::shard::run::journal::Journal;
@@ -10,7 +10,7 @@ use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// The latest first, each with the id of the request that has recorded its outcome. The claim must be current.
-pub fn of_claim(store: &dyn Read, org: &str, token: &Token) -> Result<Vec<Value>, Fatal> {
+pub fn of_claim(store: &dyn Read, org: &str, token: &Token) -> Result<Vec<SentCall>, Fatal> {
     let mut calls = Vec::new();
     let Some(head) = read::head(store, org, token.run)? else { return Ok(calls) };
     let journal = Journal::new(store, token.run);
@@ -23,9 +23,7 @@ pub fn of_claim(store: &dyn Read, org: &str, token: &Token) -> Result<Vec<Value>
         if let Some((tool, write)) =
             row.events.first().and_then(|event| sent_tool(event, token.step)).zip(row.write.as_ref())
         {
-            let mut fields = Object::new();
-            fields.set("tool", tool).set("requestId", write.request.as_str());
-            calls.push(fields.into());
+            calls.push(SentCall { tool: tool.to_owned(), request_id: write.request.clone() });
         }
     }
     Ok(calls)

@@ -10,7 +10,9 @@ use quorate_proto::shard::Token;
 use quorate_proto::tools::{CallOutcome, CallResult, Settlement, ToolCall, ToolRules};
 use quorate_proto::views::{CallEvent, RecordedRule};
 use quorate_proto::{Caller, Claim, Refusal, RunId};
-use quorate_views::{Fields, Lenient, Raw, View};
+use quorate_views::call_reply::RecordedResult;
+use quorate_views::claim::{CurrentClaim, Extensions, StepTools};
+use quorate_views::{Fields, Lenient, Raw};
 
 use super::{CallRow, Calls, conceal, receipts, timeline};
 use crate::rights;
@@ -53,15 +55,20 @@ fn result_of(event: ToolEvent) -> Result<CallResult, Fatal> {
 }
 
 /// What a repeat gets. `None` if the run has been deleted since.
-pub fn recorded(store: &dyn Read, run: RunId, revision: u64) -> Result<Option<Object>, Fatal> {
+pub fn recorded(store: &dyn Read, run: RunId, revision: u64) -> Result<Option<RecordedResult>, Fatal> {
     if read::any_head(store, run)?.is_none() {
         return Ok(None);
     }
     let event = event_at(&Journal::new(store, run), revision)?;
-    let mut fields = Object::new();
-    fields.set("byPerson", matches!(event, ToolEvent::Settled { .. }));
-    add_result(&mut fields, result_of(event)?);
-    Ok(Some(fields))
+    let by_person = matches!(event, ToolEvent::Settled { .. });
+    let CallResult { outcome, text, is_cut } = result_of(event)?;
+    Ok(Some(RecordedResult {
+        by_person,
+        outcome: outcome.as_str().to_owned(),
+        result: text,
+        result_cut: is_cut,
+        status: None,
+    }))
 }
 
 /// The `key_argument` of the rule with which a call began. Its claim may have shown an older rule.
@@ -98,7 +105,7 @@ pub(crate) fn add_counts(fields: &mut Object, store: &dyn Read, run: RunId, posi
 
 /// `head` is the run right after the claim. `receipt` is not signed yet.
 pub(crate) fn add_to_claim(
-    extensions: &mut Object,
+    extensions: &mut Extensions,
     store: &dyn Read,
     (head, process, journal): (&Head, &Process, &Journal),
     claim: &Claim,
@@ -111,36 +118,32 @@ pub(crate) fn add_to_claim(
         add_earlier_calls(extensions, &calls, head.revision, journal)?;
         let used = reports::of_earlier_claims(journal, head.revision, claim.step)?;
         if !used.is_empty() {
-            extensions.set("used", reports::view(used).into_json());
+            extensions.used = Some(reports::view(used));
         }
     }
     let rules = super::rules(store, &head.org, &head.process)?;
-    if let Some(tools) = tools_of_step(Facts::stored(process, head, journal), &rules, claim.step)? {
-        extensions.set("tools", tools);
-    }
+    extensions.tools = tools_of_step(Facts::stored(process, head, journal), &rules, claim.step)?;
     if rules.receipts.contains_key(id)
         && let Some(receipt) = receipts::of_claim(store, head, process, claim)?
     {
-        extensions.set("receipt", receipt);
+        extensions.receipt = Raw::new(receipt.into());
     }
     Ok(())
 }
 
 /// `extensions.tools` of a claim.
-fn tools_of_step(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Result<Option<Object>, Fatal> {
+fn tools_of_step(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Result<Option<StepTools>, Fatal> {
     if rules.steps.is_empty() {
         return Ok(None);
     }
     let named = rules.steps.values().flat_map(BTreeMap::keys);
     let writes: BTreeMap<_, _> = named.filter_map(|tool| Some((tool, rules.writes(tool)?))).collect();
     let own = rules.steps.get(&facts.process.steps[position as usize].id);
-    let only = own.map(|tools| object_of(tools.iter().map(|(tool, rule)| (tool, rule.to_json()))));
-    let mut fields = Object::new();
-    fields.set("only", only).set("writes", object_of(writes));
-    if let Some(actions) = actions::in_claim::of_claim(facts, rules, position)? {
-        fields.set("actions", actions);
-    }
-    Ok(Some(fields))
+    Ok(Some(StepTools {
+        only: own.map(|tools| tools.iter().map(|(tool, rule)| (tool.clone(), rule.view())).collect()),
+        writes: writes.into_iter().map(|(tool, writes)| (tool.clone(), writes)).collect(),
+        actions: actions::in_claim::of_claim(facts, rules, position)?,
+    }))
 }
 
 /// The answer of `quorate_claimed` for a current claim. Its holder may have lost the right to the step since.
@@ -150,7 +153,7 @@ pub fn claimed(
     caller: &Caller,
     token: &Token,
     now: Timestamp,
-) -> Result<Result<Object, Refusal>, Fatal> {
+) -> Result<Result<CurrentClaim, Refusal>, Fatal> {
     let Some(head) = read::head(store, &caller.org, token.run)? else { return Ok(Err(refuse::stale_token())) };
     let (definition, journal) = (definitions.of(store, &head)?, Journal::new(store, token.run));
     let step = &definition.process.steps[token.step as usize].id;
@@ -160,11 +163,16 @@ pub fn claimed(
     }
     let lease_end = head.steps[token.step as usize].claim_end().unwrap_or(now);
     let tools = tools_of_step(Facts::stored(&definition.process, &head, &journal), &rules.controls.tools, token.step)?;
-    let mut fields = Object::new();
-    fields.set("runId", token.run.to_string()).set("process", head.process.as_str()).set("stepId", step.as_str());
-    fields.set("mode", if head.test { "test" } else { "live" }).set("tools", tools);
-    fields.set("leaseLeftMs", u64::try_from(lease_end.0.saturating_sub(now.0)).unwrap_or(0));
-    Ok(Ok(fields))
+    Ok(Ok(CurrentClaim {
+        run_id: token.run.to_string(),
+        process: head.process.clone(),
+        step_id: step.clone(),
+        mode: if head.test { "test" } else { "live" }.to_owned(),
+        tools,
+        lease_left_ms: u64::try_from(lease_end.0.saturating_sub(now.0)).unwrap_or(0),
+        agent: caller.id.clone(),
+        calls: None,
+    }))
 }
 
 /// A late outcome replaces a recorded `unknown` in the row of its call. For a claim that is repeated after that, this finds the earlier one.
@@ -183,12 +191,17 @@ fn restore_outcomes(calls: &mut Calls, position: u32, revision: u64, journal: &J
 }
 
 /// As they were at `revision`, so that a repeated claim gets the same list.
-fn add_earlier_calls(extensions: &mut Object, calls: &Calls, revision: u64, journal: &Journal) -> Result<(), Fatal> {
+fn add_earlier_calls(
+    extensions: &mut Extensions,
+    calls: &Calls,
+    revision: u64,
+    journal: &Journal,
+) -> Result<(), Fatal> {
     let earlier: Vec<_> = calls.rows.iter().filter(|row| row.begun < revision).collect();
     let (mut listed, mut bytes) = (Vec::new(), 0);
     for row in earlier.iter().rev() {
         if bytes >= LISTED_BYTES_MAX {
-            extensions.set("toolCallsOmitted", (earlier.len() - listed.len()) as u64);
+            extensions.tool_calls_omitted = (earlier.len() - listed.len()) as u64;
             break;
         }
         let begun = timeline::call_event(event_at(journal, row.begun)?);
@@ -206,9 +219,7 @@ fn add_earlier_calls(extensions: &mut Object, calls: &Calls, revision: u64, jour
         bytes += value_bytes(&call);
         listed.push(call);
     }
-    if !listed.is_empty() {
-        listed.reverse();
-        extensions.set("toolCalls", listed);
-    }
+    listed.reverse();
+    extensions.tool_calls = listed;
     Ok(())
 }

@@ -9,6 +9,8 @@ use quorate_model::view::shown::one_line;
 use quorate_proto::tools::ToolCall;
 use quorate_statemachine::shard::backtest::trial::{Draft, Trial};
 use quorate_statemachine::shard::subject::{shorten, subject};
+use quorate_views::claim::ClaimAnswer;
+use quorate_views::run::Data;
 use quorate_worker::{EarlierFile, OldStep, Tester};
 
 use super::cases::{Cases, objects, parse, text};
@@ -47,7 +49,7 @@ impl Attempts<'_> {
             step: self.cases.index.step.clone(),
             process: self.cases.index.process.clone(),
             version: compared.version,
-            claim: claim.set("token", "").to_string(),
+            claim: claim.set(ClaimAnswer::TOKEN, "").to_string(),
             files: self.files(case, &mut compared.missing_files),
         };
         let mut first = None;
@@ -170,8 +172,9 @@ fn fields(before: &Parts, now: &Parts, is_submitted: bool) -> Vec<Field> {
 
 /// What the report says about a case before it is tried.
 fn describe(process: &Process, case: &Object) -> Compared {
-    let inputs =
-        case.get("claim").and_then(|claim| claim.as_object()?.get("data")?.as_object()?.get("inputs")?.as_object());
+    let inputs = case
+        .get("claim")
+        .and_then(|claim| claim.as_object()?.get(ClaimAnswer::DATA)?.as_object()?.get(Data::INPUTS)?.as_object());
     let (inputs, number) =
         (inputs.cloned().unwrap_or_default(), |name| case.get(name).and_then(Value::as_u64).unwrap_or(1));
     let name = subject(process, &inputs).map(|(_, name)| name);

@@ -11,6 +11,7 @@ use quorate_proto::shard::{Evidence, FileCheck, Submission};
 use quorate_proto::tools::{CallOutcome, ToolCall, Try};
 use quorate_statemachine::shard::backtest::trial::{Begun, Draft, Trial};
 use quorate_statemachine::shard::subject::shorten;
+use quorate_views::claim::ClaimAnswer;
 use quorate_worker::{Replay, Replayed};
 
 use super::cases::{objects, parse, text};
@@ -103,8 +104,11 @@ impl<'a> Recording<'a> {
     /// A trial cannot wait for another thread, so each use builds it anew.
     pub(super) fn trial(&self, calls: &[(ToolCall, Try, CallOutcome)]) -> anyhow::Result<Trial<'a>> {
         let run = text(self.case, "runId").and_then(|run| run.parse().ok()).context("it has no valid runId")?;
-        let data =
-            self.case.get("claim").and_then(|claim| claim.as_object()?.get("data")).context("it has no claim.data")?;
+        let data = self
+            .case
+            .get("claim")
+            .and_then(|claim| claim.as_object()?.get(ClaimAnswer::DATA))
+            .context("it has no claim.data")?;
         let open = self.case.get("openSteps").and_then(Value::as_array).unwrap_or_default();
         let open: Vec<_> = open.iter().filter_map(|step| Some(step.as_str()?.to_owned())).collect();
         let mut trial = Trial::new(self.draft, run, data, &open)?;

@@ -81,7 +81,7 @@ pub(super) fn from_view(view: &RunView, wording: Wording<'_>) -> Vec<Entry> {
         let mut entry;
         if let Some(work) = &escalation.candidate {
             entry = new(&work.at, &item.step_id, Act::Submitted, &work.by);
-            entry.record(work, wording.time.titles()).check(escalation.check.clone());
+            entry.record(work, wording.time.titles()).check(escalation.check.get());
         } else {
             entry = new(&escalation.at, &item.step_id, Act::Escalated, &escalation.by);
             entry.said("Note", Some(&escalation.note));

@@ -37,7 +37,7 @@ fn start_of_result(text: &str) -> String {
 }
 
 fn has_same_rule(one: &Action, other: &Action) -> bool {
-    let [shown, other_shown] = [one, other].map(|it| it.show.iter().map(|(at, show)| (at, &show.title, show.kind)));
+    let [shown, other_shown] = [one, other].map(|it| it.show.iter().map(|(at, show)| (at, &show.title, &show.kind)));
     one.tool == other.tool && one.amount == other.amount && shown.eq(other_shown)
 }
 

@@ -11,7 +11,7 @@ use super::builder::Builder;
 use super::headline::{brief, in_sentence, quoted};
 use super::{Call, Headline};
 use crate::sentence::{list, quantity, title};
-use crate::view::actions::{Action, AttributedAmendment, Objection, ObjectionKind, Reason};
+use crate::view::actions::{Action, AttributedAmendment, Objection, ObjectionKind, Reason, amount_at};
 use crate::view::shown::AnyFormat;
 use crate::view::visible::visible;
 use crate::view::{Actions, money};
@@ -114,7 +114,7 @@ fn deed(action: &Action, call: &Call, pointer: Option<&str>) -> String {
         return format!("to {}", in_sentence(&Headline::filled(call, &template[..=end]).to_string()));
     }
     match pointer {
-        Some(pointer) if action.amount_at(pointer).is_some() && !call.title.contains(' ') => {
+        Some(pointer) if amount_at(action, pointer).is_some() && !call.title.contains(' ') => {
             format!("to {} {}", in_sentence(&call.title), call.brief(pointer))
         }
         Some(pointer) => {
@@ -153,8 +153,8 @@ fn requirement(check: &Reason, is_first: bool, action: &Action, call: &Call, for
 
 /// The limit as money, also if the rule has it as a number in the tool's unit.
 fn bound(check: &Reason, action: &Action) -> Option<Money> {
-    check.bound.clone().or_else(|| {
-        let rule = action.amount_at(check.pointer.as_deref()?)?;
+    check.bound.as_ref().and_then(Money::of_view).or_else(|| {
+        let rule = amount_at(action, check.pointer.as_deref()?)?;
         let totals = rule.totals(&[&action.arguments.clone().into()]).ok().filter(|totals| totals.len() == 1)?;
         rule.money(Amount::of(check.limit.json()?.as_number()?)?, totals.keys().next()?).ok()
     })

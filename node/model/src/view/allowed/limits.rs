@@ -5,7 +5,7 @@ use quorate_proto::amount::Amount;
 use quorate_proto::forecast::{AfterApproval, LimitFinding, LimitState, SEEN_MAX};
 
 use crate::sentence::{exactly, quantity};
-use crate::view::actions::Action;
+use crate::view::actions::{Action, amount_at, limit_findings, shown_pointers};
 use crate::view::shown::AnyFormat;
 use crate::view::visible::visible;
 use crate::view::{Actions, money};
@@ -36,7 +36,7 @@ pub struct Warning {
 impl Findings {
     pub(super) fn of(actions: &Actions, format: AnyFormat<'_>) -> Self {
         let mut findings = Self::default();
-        for finding in &actions.limits {
+        for finding in &limit_findings(actions).unwrap_or_default() {
             match warning(finding, &actions.actions, format) {
                 Some(warning) => findings.warnings.push(warning),
                 None if finding.state == LimitState::Fits => findings.notes.push(usage(finding, format)),
@@ -77,7 +77,7 @@ fn name(finding: &LimitFinding) -> String {
 
 fn warning(finding: &LimitFinding, actions: &[Action], format: AnyFormat<'_>) -> Option<Warning> {
     let action = actions.iter().find(|action| action.action == finding.action);
-    let is_payment = action.is_some_and(|it| it.shown_pointers().iter().any(|pointer| it.amount_at(pointer).is_some()));
+    let is_payment = action.is_some_and(|it| shown_pointers(it).iter().any(|pointer| amount_at(it, pointer).is_some()));
     let only_once = || format!("{} allows it only once.", name(finding));
     let (mark, details) = match (finding.state, finding.same_as.filter(|_| finding.first_at.is_none())) {
         (LimitState::Fits | LimitState::Unknown, _) => return None,

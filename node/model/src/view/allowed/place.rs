@@ -9,7 +9,7 @@ use quorate_proto::showing::ValueKind;
 use super::Argument;
 use super::row::Declared;
 use crate::sentence::title;
-use crate::view::actions::Action;
+use crate::view::actions::{Action, amount_at, kind_of, shown_pointers};
 use crate::view::shown::one_line;
 use crate::view::visible::visible;
 
@@ -42,12 +42,12 @@ pub(super) struct Place<'a> {
 }
 
 pub(super) fn rules(action: &Action) -> Vec<Rule<'_>> {
-    let rules = action.shown_pointers().into_iter().map(|pointer| Rule {
+    let rules = shown_pointers(action).into_iter().map(|pointer| Rule {
         pointer,
         parts: pointer.split('/').skip(1).map(|part| part.replace("~1", "/").replace("~0", "~")).collect(),
         title: action.title(pointer),
-        amount: action.amount_at(pointer),
-        kind: action.show.get(pointer).and_then(|show| show.kind),
+        amount: amount_at(action, pointer),
+        kind: action.show.get(pointer).and_then(kind_of),
     });
     rules.collect()
 }

@@ -8,6 +8,7 @@ use quorate_proto::money::Money;
 
 use super::headline::quoted;
 use crate::view::actions::Reason;
+use crate::view::actions::amount_at;
 use crate::view::shown::AnyFormat;
 use crate::view::visible::visible;
 use crate::view::{Actions, money};
@@ -43,15 +44,15 @@ fn with_amounts(reason: &Reason, actions: &Actions, format: AnyFormat<'_>) -> Op
         let [value, bound] = [value, bound].map(|it| money::text(it, format.locale()));
         is_known.then(|| format!("{subject} is {value}, which is {relation} {bound}."))
     };
-    if let Some(value) = &reason.money {
-        let Some(bound) = &reason.bound else {
+    if let Some(value) = &reason.money.as_ref().and_then(Money::of_view) {
+        let Some(bound) = &reason.bound.as_ref().and_then(Money::of_view) else {
             let shown = money::text(value, format.locale());
             return Some(format!("{subject} is {shown}, and the rule has no threshold in {}.", value.currency));
         };
         return sentence(value, bound);
     }
     // Below feature level 6, and for a plain sum of several currencies, a reason has only the tool's numbers.
-    let rule = of_tool.first()?.amount_at(pointer).filter(|_| is_known)?;
+    let rule = amount_at(of_tool.first()?, pointer).filter(|_| is_known)?;
     let mut codes = BTreeSet::new();
     for action in &of_tool {
         for money in rule.each(&[&action.arguments.clone().into()]) {

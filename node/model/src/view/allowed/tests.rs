@@ -10,8 +10,9 @@ use quorate_proto::titles::Titles;
 use serde_json::json;
 
 use super::*;
+use crate::view::Locale;
+use crate::view::actions::read;
 use crate::view::shown::Format;
-use crate::view::{Locale, read};
 
 struct English(Titles);
 

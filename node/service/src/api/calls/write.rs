@@ -12,6 +12,10 @@ use quorate_statemachine::rights;
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::read;
 use quorate_statemachine::shard::refuse::run_not_found;
+use quorate_views::View;
+use quorate_views::call_reply::{CallReply, Proposed, RecordedResult, Waiting};
+use quorate_views::claim::{ClaimAnswer, Extensions, Renewal};
+use quorate_views::server::Upload;
 
 use super::call::Call;
 use super::route::group_of;
@@ -140,35 +144,43 @@ impl Api {
                 return Err(quorate_statemachine::shard::pauses::refusal(&scope, advice).into());
             }
             Reply::Reported => {}
-            Reply::CallBegun { number, key } => _ = data.set("call", u64::from(number)).set("key", key),
-            Reply::CallEnded { is_escalated } => _ = data.set("escalated", is_escalated),
+            Reply::CallBegun { number, key } => {
+                return Ok(CallReply { call: Some(number), key: Some(key), ..CallReply::default() }.into_json());
+            }
+            Reply::CallEnded { is_escalated } => {
+                return Ok(CallReply { escalated: Some(is_escalated), ..CallReply::default() }.into_json());
+            }
             Reply::OutcomeRecorded { outcome, is_escalated } => {
-                data.set("escalated", is_escalated).set("outcome", outcome.as_str());
+                let outcome = Some(outcome.as_str().to_owned());
+                return Ok(CallReply { escalated: Some(is_escalated), outcome, ..CallReply::default() }.into_json());
             }
             Reply::CallRepeated { number, key, status, run, recorded } => {
-                let mut recorded = self.recorded_result(run, recorded).await?;
-                recorded.set("status", status.map(u64::from));
-                data.set("call", u64::from(number)).set("key", key).set("recorded", recorded);
+                let recorded = Some(RecordedResult {
+                    status: status.map(u32::from),
+                    ..self.recorded_result(run, recorded).await?
+                });
+                return Ok(
+                    CallReply { call: Some(number), key: Some(key), recorded, ..CallReply::default() }.into_json()
+                );
             }
             Reply::Proposed { action, is_done } => {
-                let mut proposed = Object::new();
-                proposed.set("action", u64::from(action)).set("done", is_done);
-                data.set("proposed", proposed);
+                return Ok(
+                    CallReply { proposed: Some(Proposed { action, is_done }), ..CallReply::default() }.into_json()
+                );
             }
             Reply::Waiting { until, reason } => {
-                let mut waiting = Object::new();
-                waiting.set("until", until.to_string()).set("reason", reason);
-                data.set("escalated", false).set("waiting", waiting);
+                let waiting = Some(Waiting { until: until.to_string(), reason });
+                return Ok(CallReply { escalated: Some(false), waiting, ..CallReply::default() }.into_json());
             }
             Reply::Renewed { claim } => {
-                data.set("token", self.token(&call.caller.org, &claim).await?)
-                    .set("expiresAt", claim.expires.to_string());
+                let token = self.token(&call.caller.org, &claim).await?;
+                return Ok(Renewal { token, expires_at: claim.expires.to_string() }.into_json());
             }
             Reply::EventSent { consumed_by } => {
                 data.set("consumedBy", consumed_by);
             }
             Reply::Uploaded { file, sha256, bytes } => {
-                data.set("id", file.to_string()).set("sha256", hex(&sha256)).set("bytes", bytes);
+                return Ok(Upload { id: file.to_string(), sha256: hex(&sha256), bytes }.into_json());
             }
             Reply::Done
             | Reply::NeedsEvaluation { .. }
@@ -205,14 +217,17 @@ impl Api {
         self.guard_verdicts(&call.caller, &state, revision.run, &mut view).await?;
         self.signer(call, &self.signing_key().await?, state.at).add_to_view(&mut view);
         let mut data = Object::new();
-        data.set("token", token);
+        data.set(ClaimAnswer::TOKEN, token);
         if let Value::Object(mut view) = view {
-            if let Some(Value::Object(extensions)) = view.get_mut("extensions")
-                && let Some(Value::Object(statement)) = extensions.remove("receipt")
+            if let Some(Value::Object(extensions)) = view.get_mut(ClaimAnswer::EXTENSIONS)
+                && let Some(Value::Object(statement)) = extensions.remove(Extensions::RECEIPT)
                 // A gateway gets a receipt for each call, and its agent must have none.
                 && call.caller.gateway().is_none()
             {
-                extensions.set("receipt", self.sign_receipt(statement, &call.public_url, revision.at, claim.expires)?);
+                extensions.set(
+                    Extensions::RECEIPT,
+                    self.sign_receipt(statement, &call.public_url, revision.at, claim.expires)?,
+                );
             }
             if !call.caller.has(Grant::Journal) || call.caller.gateway().is_some() {
                 shorten_history(&mut view);

@@ -6,6 +6,11 @@ use agentprocess::time::Timestamp;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use quorate_views::claim::{ClaimAnswer, Extensions};
+use quorate_views::input_file::InputFile;
+use quorate_views::record::{Evidence, Record};
+use quorate_views::run::{Data, RunAnswer, StepEntry};
+use quorate_views::work_item::{Escalation, WorkItem};
 
 use crate::api::Api;
 use crate::api::calls::call::Call;
@@ -55,19 +60,19 @@ impl UrlSigner<'_> {
     /// Adds URLs to all files in a run view or the result of `claim`.
     pub(crate) fn add_to_view(&self, view: &mut Value) {
         let Value::Object(view) = view else { return };
-        if let Some(Value::Object(data)) = view.get_mut("data")
-            && let Some(Value::Object(steps)) = data.get_mut("steps")
+        if let Some(Value::Object(data)) = view.get_mut(RunAnswer::DATA)
+            && let Some(Value::Object(steps)) = data.get_mut(Data::STEPS)
         {
             for (_, step) in steps.iter_mut() {
                 self.add_to_record(step);
             }
         }
-        if let Some(Value::Object(extensions)) = view.get_mut("extensions")
-            && let Some(files) = extensions.get_mut("inputFiles")
+        if let Some(Value::Object(extensions)) = view.get_mut(ClaimAnswer::EXTENSIONS)
+            && let Some(files) = extensions.get_mut(Extensions::INPUT_FILES)
         {
             self.add_to_input_files(files);
         }
-        if let Some(Value::Array(items)) = view.get_mut("workItems") {
+        if let Some(Value::Array(items)) = view.get_mut(RunAnswer::WORK_ITEMS) {
             for item in items {
                 self.add_to_work_item(item);
             }
@@ -78,10 +83,10 @@ impl UrlSigner<'_> {
         let Value::Object(files) = files else { return };
         for (_, file) in files.iter_mut() {
             if let Value::Object(file) = file
-                && let Some(id) = file.get("id").and_then(Value::as_str)
+                && let Some(id) = file.get(InputFile::ID).and_then(Value::as_str)
             {
                 let url = self.url(id);
-                file.set("url", url);
+                file.set(InputFile::URL, url);
             }
         }
     }
@@ -89,8 +94,8 @@ impl UrlSigner<'_> {
     /// Adds URLs to the candidate of an escalated work item.
     pub(crate) fn add_to_work_item(&self, item: &mut Value) {
         if let Value::Object(item) = item
-            && let Some(Value::Object(escalation)) = item.get_mut("escalation")
-            && let Some(candidate) = escalation.get_mut("candidate")
+            && let Some(Value::Object(escalation)) = item.get_mut(WorkItem::ESCALATION)
+            && let Some(candidate) = escalation.get_mut(Escalation::CANDIDATE)
         {
             self.add_to_record(candidate);
         }
@@ -99,12 +104,12 @@ impl UrlSigner<'_> {
     /// Adds URLs to a step's record and its history.
     fn add_to_record(&self, record: &mut Value) {
         let Value::Object(record) = record else { return };
-        if let Some(Value::Array(evidence)) = record.get_mut("evidence") {
+        if let Some(Value::Array(evidence)) = record.get_mut(Record::EVIDENCE) {
             for item in evidence {
                 self.add_to_evidence(item);
             }
         }
-        if let Some(Value::Array(history)) = record.get_mut("history") {
+        if let Some(Value::Array(history)) = record.get_mut(StepEntry::HISTORY) {
             for completion in history {
                 self.add_to_record(completion);
             }
@@ -113,11 +118,11 @@ impl UrlSigner<'_> {
 
     fn add_to_evidence(&self, item: &mut Value) {
         if let Value::Object(item) = item
-            && item.get("kind").and_then(Value::as_str) == Some("file")
-            && let Some(file) = item.get("ref").and_then(Value::as_str)
+            && item.get(Evidence::KIND).and_then(Value::as_str) == Some("file")
+            && let Some(file) = item.get(Evidence::REFERENCE).and_then(Value::as_str)
         {
             let url = self.url(file);
-            item.set("url", url);
+            item.set(Evidence::URL, url);
         }
     }
 }

@@ -3,6 +3,8 @@
 
 use agentprocess::json::{Object, Value, canonical};
 use quorate_proto::Refusal;
+use quorate_views::View;
+use quorate_views::server::ListAnswer;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -36,8 +38,6 @@ impl Api {
             None => None,
             Some(next) => Some(signed_text::sign(&self.signing_key().await?, KeyUse::CURSOR, &context(call), &next)),
         };
-        let mut page = Object::new();
-        page.set("items", items).set("nextCursor", next);
-        Ok(page.into())
+        Ok(ListAnswer { items, next_cursor: next }.into_json())
     }
 }

@@ -86,5 +86,5 @@ impl Api {
 }
 
 fn read(answer: &Object) -> Result<Actions, Refusal> {
-    view::read(answer).map_err(|error| retry(&format!("unexpected answer of the shard: {error}")))
+    view::actions::read(answer).map_err(|error| retry(&format!("unexpected answer of the shard: {error}")))
 }

@@ -6,6 +6,8 @@ use agentprocess::json::{Object, Value};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_model::admin::{CasePage, CaseQuery, RunQuery};
 use quorate_proto::{Caller, FeatureLevels, Query, QueryAnswer, Refusal, RunId};
+use quorate_views::Lenient;
+use quorate_views::claim::{ClaimAnswer, Extensions};
 use serde_json::value::RawValue;
 
 use crate::api::Api;
@@ -49,10 +51,10 @@ impl Api {
         };
         for case in &mut cases {
             let Some(Value::Object(claim)) = case.get_mut("claim") else { continue };
-            claim.remove("expiresAt");
-            if let Some(Value::Object(extensions)) = claim.get_mut("extensions") {
-                extensions.remove("receipt");
-                extensions.remove("workflow");
+            claim.remove(ClaimAnswer::EXPIRES_AT);
+            if let Some(Value::Object(extensions)) = claim.get_mut(ClaimAnswer::EXTENSIONS) {
+                extensions.remove(Extensions::RECEIPT);
+                extensions.remove(Extensions::WORKFLOW);
             }
             let cited = cited_files(claim);
             let files = self.describe_files(&reader.org, cited).await?;
@@ -85,18 +87,14 @@ impl Api {
 
 /// The step and the id of each file that a worker downloads for a claim. Inputs have no step.
 fn cited_files(claim: &Object) -> Vec<(Option<String>, String)> {
-    let part = |outer: &str, inner: &str| {
-        claim.get(outer).and_then(|it| it.as_object()?.get(inner)?.as_object()).into_iter().flat_map(Object::iter)
-    };
-    let text = |value: &Value, name: &str| Some(value.as_object()?.get(name)?.as_str()?.to_owned());
-    let mut files: Vec<_> =
-        part("extensions", "inputFiles").filter_map(|(_, file)| Some((None, text(file, "id")?))).collect();
+    let ClaimAnswer { data, extensions, .. } = ClaimAnswer::read_lenient(claim);
+    let inputs = extensions.get().unwrap_or_default().input_files;
+    let mut files: Vec<_> = inputs.iter().map(|(_, file)| (None, file.id.clone())).collect();
     files.sort();
     files.dedup();
-    for (step, record) in part("data", "steps") {
-        let evidence = record.as_object().and_then(|record| record.get("evidence")?.as_array()).unwrap_or_default();
-        let cited = evidence.iter().filter(|item| text(item, "kind").as_deref() == Some("file"));
-        files.extend(cited.filter_map(|item| Some((Some(step.to_owned()), text(item, "ref")?))));
+    for (step, record) in data.get().unwrap_or_default().records() {
+        let cited = record.evidence().iter().filter(|item| item.is_file());
+        files.extend(cited.map(|item| (Some(step.to_owned()), item.reference.clone())));
     }
     files
 }

@@ -9,8 +9,8 @@ use quorate_proto::codec::Named;
 use quorate_proto::counters::{CounterAnswer, CounterQuery};
 use quorate_proto::forecast::{LimitFinding, Probe};
 use quorate_proto::{Caller, FeatureLevels, Query, QueryAnswer, Refusal, WorkItemId};
-use quorate_statemachine::shard::actions::view::LIMITS;
 use quorate_statemachine::shard::limits::forecast::{Counted, findings};
+use quorate_views::actions::Actions;
 
 use super::counters::UNEXPECTED;
 use crate::api::Api;
@@ -27,7 +27,7 @@ impl Api {
         reader: &Caller,
         views: &mut [(ActionsOf, Object)],
     ) -> Result<(), Refusal> {
-        let limited = views.iter_mut().filter(|(_, view)| view.get(LIMITS).is_some());
+        let limited = views.iter_mut().filter(|(_, view)| view.get(Actions::LIMITS).is_some());
         let limited: BTreeMap<_, _> =
             limited.filter_map(|(of, view)| Some((WorkItemId { run: of.run, number: of.item? }, view))).collect();
         let Some(shard) = limited.keys().next().map(|item| item.run.0.shard) else { return Ok(()) };
@@ -41,7 +41,7 @@ impl Api {
         let counted = self.read_counters(&probes).await;
         for (item, view) in limited {
             let own: Vec<_> = probes.iter().filter(|probe| probe.item == item).collect();
-            view.set(LIMITS, to_json(&findings(&own, &counted)).ok_or_else(|| retry(UNEXPECTED))?);
+            view.set(Actions::LIMITS, to_json(&findings(&own, &counted)).ok_or_else(|| retry(UNEXPECTED))?);
         }
         Ok(())
     }

@@ -4,6 +4,7 @@ use agentprocess::json::{Object, Value};
 use quorate_proto::schedules::ScheduleId;
 use quorate_proto::{Caller, Capacity, Grant, GroupId, Query, QueryAnswer, Refusal, RunId, RunState, Usage};
 use quorate_statemachine::shard::refuse::limit_reached;
+use quorate_views::run::{ListedRun, Run, RunAnswer};
 
 use crate::api::access::server_reader;
 use crate::api::calls::route::group_of;
@@ -46,11 +47,11 @@ impl Api {
         let QueryAnswer::Runs(page) = self.query(group_of(run), query).await? else {
             return Err(retry("unexpected answer of the shard"));
         };
-        let state = page.rows.first().and_then(|(_, row)| RunState::parse(row.item.get("state")?.as_str()?));
+        let state = page.rows.first().and_then(|(_, row)| RunState::parse(row.item.get(ListedRun::STATE)?.as_str()?));
         Ok(matches!(state, Some(RunState::Active | RunState::Waiting)))
     }
 }
 
 fn run_in(view: &Value) -> Option<RunId> {
-    view.as_object()?.get("run")?.as_object()?.get("id")?.as_str()?.parse().ok()
+    view.as_object()?.get(RunAnswer::RUN)?.as_object()?.get(Run::ID)?.as_str()?.parse().ok()
 }

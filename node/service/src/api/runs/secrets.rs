@@ -1,10 +1,10 @@
 //! Masks the secrets of calls in the run view.
 
 use agentprocess::json::Value;
-use quorate_proto::condition::at;
 use quorate_proto::{Caller, CallerKind, Refusal, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::tools::masking::Secrets;
+use quorate_views::run::{Run, RunAnswer};
 
 use crate::api::envelope::storage_error;
 
@@ -16,7 +16,8 @@ pub(crate) fn hide_secrets(
     revision: u64,
     view: &mut Value,
 ) -> Result<(), Refusal> {
-    let has_started = at(view, "/run/startedBy").and_then(Value::as_str) == Some(caller.id.as_str());
+    let starter = view.as_object().and_then(|view| view.get(RunAnswer::RUN)?.as_object()?.get(Run::STARTED_BY));
+    let has_started = starter.and_then(Value::as_str) == Some(caller.id.as_str());
     if caller.kind == CallerKind::Human || !has_started {
         Secrets::of_run(state, run).map_err(|e| storage_error(&e))?.hide_in(revision, view);
     }

@@ -4,10 +4,11 @@ use agentprocess::json::Value;
 use quorate_proto::FeatureLevels;
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::tools::CallEntry;
-use quorate_statemachine::shard::actions::comparison::{DESTINATION, with_destination};
+use quorate_statemachine::shard::actions::comparison::with_destination;
 use quorate_statemachine::shard::actions::view::of_runs;
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::tools::{receipts, view};
+use quorate_views::call_reply::CallReply;
 
 use super::tools_profile::check_destination;
 use crate::api::Api;
@@ -27,7 +28,7 @@ impl Api {
     pub(crate) async fn begin_action(&self, call: &Call) -> ToolResult {
         let token = self.verify_token(call).await?;
         let mut schema = call.arguments.string("schema");
-        if let Some(destination) = call.arguments.str(DESTINATION) {
+        if let Some(destination) = call.arguments.str("destination") {
             check_destination(Some(destination))?;
             let hash = schema.ok_or_else(|| invalid(vec!["schema: required with destination".to_owned()]))?;
             let is_compared = self.groups.feature_level() >= FeatureLevels::EFFECTS;
@@ -36,7 +37,7 @@ impl Api {
         let entry = CallEntry::BeginAction { action: action(call).unwrap_or(0), schema };
         let mut answer = self.record_calls(call, &token, entry).await?;
         let Value::Object(fields) = &mut answer else { return Ok(answer) };
-        let Some(number) = fields.get("call").and_then(|number| u32::try_from(number.as_u64()?).ok()) else {
+        let Some(number) = fields.get(CallReply::CALL).and_then(|number| u32::try_from(number.as_u64()?).ok()) else {
             return Ok(answer);
         };
         let state = self.groups.state_with_own_writes(group_of(token.run)).await?;
@@ -47,9 +48,12 @@ impl Api {
             Some(own) => Some(self.sign_receipt(own.statement, &call.public_url, state.at, own.lease_end)?),
             None => self.receipt_in(state, call, &token, Some(&begun.tool)).await?,
         };
-        fields.set("tool", begun.tool).set("arguments", begun.arguments).set("receipt", receipt);
+        fields
+            .set(CallReply::TOOL, begun.tool)
+            .set(CallReply::ARGUMENTS, begun.arguments)
+            .set(CallReply::RECEIPT, receipt);
         if let Some(pointer) = rule.bound.key_argument {
-            fields.set("keyArgument", pointer);
+            fields.set(CallReply::KEY_ARGUMENT, pointer);
         }
         Ok(answer)
     }

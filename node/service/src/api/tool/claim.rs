@@ -11,6 +11,10 @@ use quorate_proto::{FeatureLevels, GroupId, Pauses, Query, QueryAnswer, Refusal,
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::claimable::{self, Preview};
 use quorate_statemachine::shard::homes;
+use quorate_views::View;
+use quorate_views::claim::{ClaimAnswer, Extensions, GivenBack};
+use quorate_views::record::Record;
+use quorate_views::run::{Data, StepEntry};
 use tokio::sync::{Mutex as Lock, OwnedMutexGuard};
 
 use crate::api::Api;
@@ -116,19 +120,19 @@ pub(crate) fn with_history(
     pauses: Option<Pauses>,
 ) -> Value {
     if let Value::Object(fields) = &mut result {
-        let mut extensions = fields.get("extensions").and_then(Value::as_object).cloned().unwrap_or_default();
+        let mut extensions =
+            fields.get(ClaimAnswer::EXTENSIONS).and_then(Value::as_object).cloned().unwrap_or_default();
         if let Some(count) = leases_ended {
-            extensions.set("leasesEnded", u64::from(count));
+            extensions.set(Extensions::LEASES_ENDED, u64::from(count));
         }
         if let Some(Pauses { count, since, total }) = pauses {
             // The clock may have been set back.
             let seconds = u64::try_from(at.0.saturating_sub(since.0)).unwrap_or(0) / 1000;
-            let mut given_back = Object::new();
-            given_back.set("count", u64::from(count)).set("since", since.to_string());
-            given_back.set("seconds", seconds).set("pausedSeconds", total.0 / 1000);
-            extensions.set("givenBack", given_back);
+            let given_back =
+                GivenBack { count: count.into(), since: since.to_string(), seconds, paused_seconds: total.0 / 1000 };
+            extensions.set(Extensions::GIVEN_BACK, given_back.into_json());
         }
-        fields.set("extensions", extensions);
+        fields.set(ClaimAnswer::EXTENSIONS, extensions);
     }
     result
 }
@@ -137,11 +141,15 @@ pub(crate) fn with_history(
 /// the rejection is about it. `extensions.omittedOutputs` has their number for each step.
 pub(crate) fn shorten_history(claim: &mut Object) {
     fn histories(claim: &mut Object) -> impl Iterator<Item = (&str, &mut Vec<Value>)> {
-        let steps = if let Some(Value::Object(data)) = claim.get_mut("data") { data.get_mut("steps") } else { None };
+        let steps = if let Some(Value::Object(data)) = claim.get_mut(ClaimAnswer::DATA) {
+            data.get_mut(Data::STEPS)
+        } else {
+            None
+        };
         let steps = if let Some(Value::Object(steps)) = steps { Some(steps.iter_mut()) } else { None };
         steps.into_iter().flatten().filter_map(|(id, step)| {
             let Value::Object(step) = step else { return None };
-            let Value::Array(history) = step.get_mut("history")? else { return None };
+            let Value::Array(history) = step.get_mut(StepEntry::HISTORY)? else { return None };
             (history.len() > 1).then_some((id, history))
         })
     }
@@ -154,7 +162,7 @@ pub(crate) fn shorten_history(claim: &mut Object) {
     for age in 0..longest {
         for (id, history) in histories(claim).filter(|(_, history)| age + 1 < history.len()) {
             if let Value::Object(record) = &mut history[age]
-                && let Some(output) = record.get_mut("output").filter(|_| bytes > SHORTENED_BYTES)
+                && let Some(output) = record.get_mut(Record::OUTPUT).filter(|_| bytes > SHORTENED_BYTES)
             {
                 bytes = bytes.saturating_sub(std::mem::replace(output, Object::new().into()).to_string().len());
                 omitted.set(id, age as u64 + 1);
@@ -162,9 +170,9 @@ pub(crate) fn shorten_history(claim: &mut Object) {
         }
     }
     if !omitted.is_empty() {
-        let mut extensions = claim.get("extensions").and_then(Value::as_object).cloned().unwrap_or_default();
-        extensions.set("omittedOutputs", omitted);
-        claim.set("extensions", extensions);
+        let mut extensions = claim.get(ClaimAnswer::EXTENSIONS).and_then(Value::as_object).cloned().unwrap_or_default();
+        extensions.set(Extensions::OMITTED_OUTPUTS, omitted);
+        claim.set(ClaimAnswer::EXTENSIONS, extensions);
     }
 }
 

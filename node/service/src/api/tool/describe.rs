@@ -3,6 +3,8 @@
 use agentprocess::json::{Number, Object, Value};
 use agentprocess::{CHECK_PROFILE, PARALLEL_PROFILE, WORKFLOW_PROFILE};
 use quorate_proto::FeatureLevels;
+use quorate_views::server::{DescribeAnswer, Limits};
+use quorate_views::{Raw, View};
 
 use crate::api::access::ACCESS_PROFILE;
 use crate::api::{Api, CLAIMS_PROFILE, TAKE_PROFILE, TOOLS_PROFILE, tools};
@@ -11,15 +13,16 @@ impl Api {
     pub(crate) fn describe(&self) -> Value {
         let mut person = Object::new();
         person.set("format", "email");
-        let (checks, mut limits) = (&self.settings.checks, Object::new());
-        limits
-            .set("runDataBytes", self.settings.run_data_bytes_max)
-            .set("checkPass", checks.thresholds.pass.clone())
-            .set("checkFail", checks.thresholds.fail.clone())
-            .set("checkConfidence", checks.thresholds.confidence.clone())
-            .set("checkStateBytes", checks.data_bytes_max);
-        let mut profiles = vec![Value::from(PARALLEL_PROFILE)];
-        profiles.extend(self.evaluator.as_ref().map(|_| Value::from(CHECK_PROFILE)));
+        let checks = &self.settings.checks;
+        let limits = Limits {
+            run_data_bytes: Some(self.settings.run_data_bytes_max),
+            check_pass: Some(checks.thresholds.pass.clone()),
+            check_fail: checks.thresholds.fail.clone(),
+            check_confidence: Some(checks.thresholds.confidence.clone()),
+            check_state_bytes: Some(checks.data_bytes_max),
+        };
+        let mut profiles = vec![PARALLEL_PROFILE.to_owned()];
+        profiles.extend(self.evaluator.as_ref().map(|_| CHECK_PROFILE.to_owned()));
         profiles.extend((self.groups.feature_level() >= FeatureLevels::WORKFLOWS).then(|| WORKFLOW_PROFILE.into()));
         profiles.extend(self.has_claims_profile().then(|| CLAIMS_PROFILE.into()));
         profiles.extend(self.has_access_profile().then(|| ACCESS_PROFILE.into()));
@@ -30,16 +33,17 @@ impl Api {
         profiles.extend((self.groups.feature_level() >= FeatureLevels::ACTIONS).then(|| tools::ACTIONS_PROFILE.into()));
         profiles.extend((self.groups.feature_level() >= FeatureLevels::GATEWAY).then(|| tools::GATEWAY_PROFILE.into()));
         profiles.extend(self.is_copy().then(|| tools::COPY_PROFILE.into()));
-        let mut data = Object::new();
-        data.set("protocol", "agentprocess")
-            .set("version", "core-2")
-            .set("profiles", profiles)
-            .set("leaseSeconds", seconds(self.settings.lease.0))
-            .set("person", person)
-            .set("tools", tools().iter().map(|t| t.name.into()).collect::<Vec<Value>>())
-            .set("maxUploadBytes", self.settings.upload_bytes_max)
-            .set("limits", limits);
-        data.into()
+        DescribeAnswer {
+            protocol: "agentprocess".to_owned(),
+            version: "core-2".to_owned(),
+            profiles,
+            lease_seconds: Raw::new(seconds(self.settings.lease.0)),
+            person,
+            tools: tools().iter().map(|tool| tool.name.to_owned()).collect(),
+            max_upload_bytes: Some(self.settings.upload_bytes_max),
+            limits,
+        }
+        .into_json()
     }
 }
 

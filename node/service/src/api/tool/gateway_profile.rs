@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 
 use agentprocess::StepKind;
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Value;
 use quorate_proto::checks::places;
 use quorate_proto::tools::ToolRules;
 use quorate_proto::{Code, FeatureLevels, GroupId, Refusal};
@@ -13,6 +13,8 @@ use quorate_statemachine::rights;
 use quorate_statemachine::shard::actions::secrets;
 use quorate_statemachine::shard::tools::{sent, view};
 use quorate_statemachine::store::Fatal;
+use quorate_views::call_reply::CheckedCall;
+use quorate_views::{Raw, View};
 
 use crate::api::Api;
 use crate::api::calls::call::Call;
@@ -24,11 +26,11 @@ impl Api {
         let (token, state) = self.current_claim(call).await?;
         let claimed = view::claimed(&state, &self.definitions, &call.caller, &token, state.at);
         let mut claimed = claimed.map_err(|e| storage_error(&e))??;
-        claimed.set("agent", call.caller.id.as_str());
+
         if call.arguments.fields().get("calls") == Some(&Value::Bool(true)) {
-            claimed.set("calls", sent::of_claim(&state, &call.caller.org, &token).map_err(|e| storage_error(&e))?);
+            claimed.calls = Some(sent::of_claim(&state, &call.caller.org, &token).map_err(|e| storage_error(&e))?);
         }
-        Ok(claimed.into())
+        Ok(claimed.into_json())
     }
 
     /// What a process says about a call outside any run. The answer is current, so no read passes after the bindings have made it an action.
@@ -44,28 +46,31 @@ impl Api {
 
         let agent_steps = version.process.steps.iter().filter(|step| matches!(step.kind, StepKind::Agent(_)));
         let own_steps = agent_steps.filter(|step| rights::work(caller, &process, &step.id, &rules.access).is_ok());
-        let mut data = Object::new();
-        data.set("agent", caller.id.as_str()).set("runsUrl", format!("{}/runs/", call.public_url));
-        data.set("actsFor", caller.acts_for().max_by_key(|name| name.contains('@')));
-        data.set("steps", own_steps.map(|step| Value::from(step.id.as_str())).collect::<Vec<_>>());
-        let inputs = version.process.inputs.declared.iter().map(|field| Value::from(field.name.as_str()));
-        data.set("inputs", inputs.collect::<Vec<_>>());
+        let mut data = CheckedCall {
+            agent: caller.id.clone(),
+            runs_url: format!("{}/runs/", call.public_url),
+            acts_for: caller.acts_for().max_by_key(|name| name.contains('@')).map(String::from),
+            steps: own_steps.map(|step| step.id.clone()).collect(),
+            inputs: version.process.inputs.declared.iter().map(|field| field.name.clone()).collect(),
+            ..CheckedCall::default()
+        };
         if let Some(tool) = call.arguments.str("tool") {
             rights::start(caller, &process, &rules.access).map_err(Refusal::from)?;
             let arguments = Value::from(call.arguments.object("arguments").unwrap_or_default());
-            data.set("rule", rule_of(&rules.controls.tools, tool, &arguments, self.groups.feature_level()));
+            let rule = rule_of(&rules.controls.tools, tool, &arguments, self.groups.feature_level());
+            data.rule = Raw::new(rule.map(str::to_owned));
             let bound = rules.controls.tools.actions().find(|bound| bound.tool == tool);
-            data.set("keyArgument", bound.and_then(|bound| bound.rule.effect.key_argument.as_deref()));
+            data.key_argument = Raw::new(bound.and_then(|bound| bound.rule.effect.key_argument.clone()));
             // From this level on, each node takes the argument `definition`.
             if let Some(bound) = bound.filter(|_| self.groups.feature_level() >= FeatureLevels::AMENDMENTS) {
                 let definition = call.arguments.object("definition");
                 let secrets = secrets::pointers(Some(bound.action), definition.as_ref(), &arguments);
-                data.set("secrets", secrets.into_iter().map(Value::from).collect::<Vec<_>>());
+                data.secrets = Some(secrets);
                 let correctable = bound.action.correctable.iter().flat_map(|pattern| places(&arguments, pattern));
-                data.set("correctable", correctable.map(Value::from).collect::<Vec<_>>());
+                data.correctable = Some(correctable.collect());
             }
         }
-        Ok(data.into())
+        Ok(data.into_json())
     }
 }
 

@@ -2,7 +2,7 @@
 
 use agentprocess::json::Value;
 use quorate_proto::{Caller, CallerKind, ClientInfo, WorkKey};
-use quorate_statemachine::shard::work::DEFERRED;
+use quorate_views::work_item::{AssignedItem, ReadyItem};
 
 use crate::api::Api;
 use crate::api::calls::call::Call;
@@ -30,8 +30,8 @@ impl Api {
         let signer = self.signer(call, &key, self.clock.now());
         let items = rows.into_iter().map(|(_, mut row)| {
             if let Value::Object(item) = &mut row.item {
-                item.remove(DEFERRED);
-                if let Some(work_item) = item.get_mut("workItem") {
+                item.remove(ReadyItem::DEFERRED);
+                if let Some(work_item) = item.get_mut(AssignedItem::WORK_ITEM) {
                     signer.add_to_work_item(work_item);
                 }
             }

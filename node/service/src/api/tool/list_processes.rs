@@ -1,9 +1,11 @@
 //! `list_processes` (PROC-PAGE).
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Value;
 use quorate_proto::GroupId;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use quorate_statemachine::store::{Fatal, Read};
+use quorate_views::View;
+use quorate_views::server::{ListedProcess, Requirements};
 
 use crate::api::Api;
 use crate::api::calls::call::Call;
@@ -39,13 +41,12 @@ fn page(state: &dyn Read, org: &str, mut after: Option<String>) -> Result<(Vec<V
 
 fn item(row: VersionRow) -> Value {
     let process = row.process;
-    let mut item = Object::new();
-    item.set("name", process.name).set("description", process.description).set("version", u64::from(row.number));
-    item.set("inputs", process.inputs.source.unwrap_or_default());
-    if !process.systems.is_empty() {
-        let mut requires = Object::new();
-        requires.set("systems", process.systems.into_iter().map(Value::from).collect::<Vec<_>>());
-        item.set("requires", requires);
+    ListedProcess {
+        name: process.name,
+        description: process.description,
+        version: row.number,
+        inputs: process.inputs.source.unwrap_or_default(),
+        requires: (!process.systems.is_empty()).then_some(Requirements { systems: process.systems }),
     }
-    item.into()
+    .into_json()
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::Object;
 use quorate_proto::{GroupId, PageSize, Query, QueryAnswer, Refusal, RunFilter, RunId, RunListItem, RunState, RunsKey};
+use quorate_views::run::ListedRun;
 
 use crate::api::Api;
 use crate::api::calls::call::Call;
@@ -32,7 +33,7 @@ impl Api {
         let items = rows.into_iter().map(|(key, row)| {
             let mut item = row.item;
             if let Some(inputs) = inputs.remove(&key.run) {
-                item.set("inputs", inputs);
+                item.set(ListedRun::INPUTS, inputs);
             }
             item.into()
         });

@@ -14,6 +14,8 @@ use quorate_statemachine::rights::Denied;
 use quorate_statemachine::shard::oldest::{self, PAGES_OF_WRITE};
 use quorate_statemachine::shard::read::{self, RequestRow};
 use quorate_statemachine::shard::refuse::run_not_found;
+use quorate_views::claim::{ClaimAnswer, ClaimedStep, TakeAnswer};
+use quorate_views::work_item::ReadyItem;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::with_history;
@@ -49,7 +51,7 @@ pub(crate) fn without_no_work(answer: Envelope) -> Envelope {
 
 fn with_claim(mut view: Value, claim: Value) -> Value {
     if let Value::Object(fields) = &mut view {
-        fields.set("claim", claim);
+        fields.set(TakeAnswer::CLAIM, claim);
     }
     view
 }
@@ -197,9 +199,13 @@ impl Api {
             view = with_history(view, revision.at, leases_ended, pauses);
         }
         if let Value::Object(fields) = &mut view {
-            let step = fields.get("step").and_then(|step| step.as_object()?.get("id")).cloned().unwrap_or(Value::Null);
-            fields.set("runId", revision.run.to_string()).set("stepId", step);
-            fields.set("process", run.process).set("version", u64::from(run.version));
+            let step = fields
+                .get(ClaimAnswer::STEP)
+                .and_then(|step| step.as_object()?.get(ClaimedStep::ID))
+                .cloned()
+                .unwrap_or(Value::Null);
+            fields.set(ReadyItem::RUN_ID, revision.run.to_string()).set(ReadyItem::STEP_ID, step);
+            fields.set(ReadyItem::PROCESS, run.process).set(ReadyItem::VERSION, u64::from(run.version));
         }
         Ok(view)
     }

@@ -8,10 +8,13 @@ use quorate_proto::shard::{Action, Token};
 use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, Try};
 use quorate_proto::{Code, FeatureLevels, GroupId, Refusal, RunId};
 use quorate_statemachine::catalog::read as catalog;
-use quorate_statemachine::shard::actions::comparison::DESTINATION;
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::tools::{conceal, success, view};
 use quorate_statemachine::store::{Fatal, Read};
+use quorate_views::View;
+use quorate_views::actions::Definition;
+use quorate_views::call_reply::{CallReply, RecordedResult};
+use quorate_views::server::AgentSteps;
 
 use crate::api::Api;
 use crate::api::calls::call::Call;
@@ -54,7 +57,7 @@ fn definition(fields: &Object) -> Result<Option<Object>, Refusal> {
     let Some(definition) = fields.get("definition").and_then(Value::as_object) else { return Ok(None) };
     let mut limited = definition.clone();
     // That has a limit of its own.
-    check_destination(limited.remove(DESTINATION).as_ref().and_then(Value::as_str))?;
+    check_destination(limited.remove(Definition::DESTINATION).as_ref().and_then(Value::as_str))?;
     let text = limited.to_string();
     if text.len() > DEFINITION_BYTES_MAX || agentprocess::json::parse(text.as_bytes(), DEFINITION_DEPTH_MAX).is_err() {
         let issue = format!("definition: at most {DEFINITION_BYTES_MAX} bytes, and {DEFINITION_DEPTH_MAX} levels");
@@ -97,21 +100,22 @@ impl Api {
         };
         let token = self.verify_token(call).await?;
         let mut answer = self.record_calls(call, &token, entry).await?;
-        if answer.as_object().is_some_and(|fields| is_set(fields, "escalated")) {
+        if answer.as_object().is_some_and(|fields| is_set(fields, CallReply::ESCALATED)) {
             let message = "Do not make this call. Another cluster has announced it, so a person has the step now.";
             return Err(Refusal::new(Code::Conflict, message).with_issues(vec!["call_refused".to_owned()]).into());
         }
         let state = self.groups.state_with_own_writes(group_of(token.run)).await?;
         if let Value::Object(fields) = &mut answer
-            && fields.get("recorded").or(fields.get("proposed")).is_none()
+            && fields.get(CallReply::RECORDED).or(fields.get(CallReply::PROPOSED)).is_none()
         {
-            let number = fields.get("call").and_then(|number| u32::try_from(number.as_u64()?).ok()).unwrap_or(0);
+            let number =
+                fields.get(CallReply::CALL).and_then(|number| u32::try_from(number.as_u64()?).ok()).unwrap_or(0);
             if let Some(pointer) =
                 view::key_argument(&state, token.run, token.step, number).map_err(|e| storage_error(&e))?
             {
-                fields.set("keyArgument", pointer);
+                fields.set(CallReply::KEY_ARGUMENT, pointer);
             }
-            fields.set("receipt", self.receipt_in(state, call, &token, call.arguments.str("tool")).await?);
+            fields.set(CallReply::RECEIPT, self.receipt_in(state, call, &token, call.arguments.str("tool")).await?);
         }
         Ok(answer)
     }
@@ -131,7 +135,7 @@ impl Api {
         self.record_calls(call, &token, CallEntry::EndWithStatus { number, result, status }).await
     }
 
-    pub(crate) async fn recorded_result(&self, run: RunId, revision: u64) -> Result<Object, Refusal> {
+    pub(crate) async fn recorded_result(&self, run: RunId, revision: u64) -> Result<RecordedResult, Refusal> {
         let state = self.groups.state_with_own_writes(group_of(run)).await?;
         view::recorded(&state, run, revision).map_err(|e| storage_error(&e))?.ok_or_else(run_not_found)
     }
@@ -172,8 +176,6 @@ impl Api {
             Ok(ids)
         };
         let ids = self.read(GroupId::Catalog, |state| read(state)).await?;
-        let mut data = Object::new();
-        data.set("steps", ids.into_iter().map(Value::from).collect::<Vec<_>>());
-        Ok(data.into())
+        Ok(AgentSteps { steps: ids.into_iter().collect() }.into_json())
     }
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use agentprocess::json::Value;
 use quorate_proto::{Caller, Code, FeatureLevels, GroupId, WorkKey, codec};
 use quorate_raft::groups::Leader;
+use quorate_views::work_item::ReadyItem;
 use serde::{Deserialize, Serialize};
 
 use super::expiring::ExpiringMap;
@@ -52,7 +53,7 @@ impl Offers {
     /// Remembers the first item of an agent's list.
     pub(crate) fn note_first(&self, item: &Value) {
         let text = |name: &str| item.as_object()?.get(name)?.as_str().map(str::to_owned);
-        if let Some(step) = text("runId").zip(text("stepId")) {
+        if let Some(step) = text(ReadyItem::RUN_ID).zip(text(ReadyItem::STEP_ID)) {
             lock(&self.listed_first).insert(step);
         }
     }

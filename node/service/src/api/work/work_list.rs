@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_env::backoff::Backoff;
 use quorate_proto::{Caller, GroupId, Page, PageSize, Query, QueryAnswer, Refusal, WorkKey, WorkListItem};
-use quorate_statemachine::shard::work::DEFERRED;
+use quorate_views::work_item::ReadyItem;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -114,7 +114,7 @@ impl Api {
 }
 
 pub(super) fn is_deferred(row: &WorkListItem) -> bool {
-    row.item.as_object().is_some_and(|item| item.get(DEFERRED).is_some())
+    row.item.as_object().is_some_and(|item| item.get(ReadyItem::DEFERRED).is_some())
 }
 
 /// One page of these rows, without those before `first`.

@@ -8,7 +8,7 @@ use quorate_proto::WorkItemId;
 use quorate_proto::actions::ActionsOf;
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::Definitions;
-use quorate_statemachine::shard::actions::view::{LIMITS, of_runs};
+use quorate_statemachine::shard::actions::view::of_runs;
 use quorate_statemachine::store::Fatal;
 
 /// Larger actions are only counted, since one message can have 50 approvals.
@@ -31,7 +31,7 @@ pub(super) fn add_to(
         return Ok(item);
     };
     let unreadable = |error| Fatal(format!("run {}: cannot read the actions for a notice: {error}", id.run));
-    let actions: Actions = view::read(&stored).map_err(unreadable)?;
+    let actions = view::actions::read(&stored).map_err(unreadable)?;
     let allowed = Allowed::of(&actions, format);
     if allowed.is_empty() {
         return Ok(item);
@@ -51,7 +51,7 @@ pub(super) fn add_to(
         }
     };
     let summary = format!("{start} The page has each argument.");
-    let text = allowed.to_text() + stored.get(LIMITS).map_or("", |_| HAS_LIMITS);
+    let text = allowed.to_text() + stored.get(Actions::LIMITS).map_or("", |_| HAS_LIMITS);
     if !is_secret && allowed.too_large.is_none() && text.len() <= TEXT_BYTES_MAX {
         return Ok(Item { allows: Some(Allows { summary, text }), ..item });
     }

@@ -142,7 +142,7 @@ fn item(
     let view: RunView = view::read(&view).map_err(|error| unreadable(notice, &error))?;
     let is_failing = notice.kind == repeated_leases::KIND;
     let needs_help = |step: &view::Step| {
-        if is_failing { matches!(step.state.as_deref(), Some("ready" | "claimed")) } else { step.overdue }
+        if is_failing { matches!(step.state.as_deref(), Some("ready" | "claimed")) } else { step.is_overdue() }
     };
     let found = match &details.item {
         Some(id) => view.work_item(id).map(|item| (Some(item), &item.due)),

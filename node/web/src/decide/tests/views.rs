@@ -147,7 +147,7 @@ fn each_field_and_event_of_the_server_is_read_or_listed_here() {
         view.data.json = Value::Null;
         serde_json::Result::Ok(view)
     };
-    let of_views = ".body decide.arguments decide.tool ended.at handoff.check";
+    let of_views = ".body";
     let found =
         [unread(&views, typed_part), unread(&changes, Change::from_json), unread(&closed, ClosedItem::from_json)];
     assert_eq!(found, [of_views, "", ""]);

@@ -2,6 +2,7 @@
 
 use quorate_model::view::actions::ObjectionKind;
 use quorate_proto::FeatureLevels;
+use quorate_proto::money::Money;
 
 use super::amendments::{correct, euros, rule};
 use super::{CENTS, Company, TIERS};
@@ -75,5 +76,8 @@ fn a_refused_proposal_keeps_the_parts_of_the_rule_that_it_broke() {
     let objection = run.shown().refused.remove(0).objection.unwrap();
     assert_eq!(objection.kind, ObjectionKind::Require);
     let check = &objection.checks[0];
-    assert_eq!([&check.money, &check.bound].map(|it| it.as_ref().unwrap().to_string()), ["€4,800.00", "€500.00"]);
+    assert_eq!(
+        [&check.money, &check.bound].map(|it| Money::of_view(it.as_ref().unwrap()).unwrap().to_string()),
+        ["€4,800.00", "€500.00"]
+    );
 }

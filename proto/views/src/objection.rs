@@ -1,10 +1,8 @@
 //! Why the server refuses a call, or asks for an approval. Pages make sentences of these parts.
 
 use agentprocess::json::{Object, Value};
-use quorate_views::{Mismatch, Raw, View};
 
-use crate::amount::Amount;
-use crate::money::Money;
+use crate::{Raw, View};
 
 /// Why a call was refused. Each kind uses some of the fields.
 #[derive(Clone, Debug, Default, View)]
@@ -54,26 +52,16 @@ pub struct Reason {
     /// False if the value is missing, negative or of another type.
     pub is_known: Option<bool>,
     /// The value as money, since feature level 6.
-    pub money: Option<Money>,
+    pub money: Option<MoneyText>,
     /// The limit in the same currency.
-    pub bound: Option<Money>,
+    pub bound: Option<MoneyText>,
     pub approval: String,
     pub text: String,
 }
 
-#[derive(View)]
-struct MoneyFields {
-    amount: String,
-    currency: String,
-}
-
-impl View for Money {
-    fn into_json(self) -> Value {
-        MoneyFields { amount: self.amount.to_number().as_str().to_owned(), currency: self.currency }.into_json()
-    }
-
-    fn from_json(json: &Value) -> Result<Self, Mismatch> {
-        let MoneyFields { amount, currency } = MoneyFields::from_json(json)?;
-        Ok(Self { currency, amount: Amount::of_text(&amount).ok_or_else(|| Mismatch::expected("an amount"))? })
-    }
+/// An amount of money in the major unit of its currency.
+#[derive(Clone, Debug, View)]
+pub struct MoneyText {
+    pub amount: String,
+    pub currency: String,
 }

@@ -1,7 +1,8 @@
 //! What an approver has changed in the actions of a run.
 
 use agentprocess::json::{Object, Value};
-use quorate_views::{Raw, View};
+
+use crate::{Raw, View};
 
 #[derive(Clone, Debug, Default, View)]
 #[view(default, lenient)]
