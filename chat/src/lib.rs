@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Feature {
     Temperature,
-    /// More than five `top_logprobs`.
+    /// A request for more than five `top_logprobs`.
     ManyLogprobs,
     MaxTokens,
     MaxCompletionTokens,

@@ -10,7 +10,7 @@ use crate::test::{Outcome, failed};
 use crate::time::seconds;
 
 pub struct Answer {
-    /// Such as `claim by agent`.
+    /// The call and its caller, such as `claim by agent`.
     call: String,
     /// The JSON text of `{ok, data}` or `{ok, error}`, or why there is none.
     text: Result<String, String>,
@@ -200,7 +200,6 @@ impl Data {
         Self { call: self.call.clone(), text: part.to_string(), value: part }
     }
 
-    /// The state of each of these steps.
     pub fn states(&self, steps: &[(&str, Option<&str>)]) -> Outcome {
         steps.iter().try_for_each(|(step, state)| self.expect(&format!("steps.{step}.state"), *state))
     }

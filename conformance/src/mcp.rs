@@ -23,7 +23,7 @@ pub struct Client {
     http: ureq::Agent,
     urls: Vec<String>,
     calls: AtomicUsize,
-    /// By URL and token.
+    /// The MCP sessions, by URL and token.
     sessions: Mutex<HashMap<(usize, String), Session>>,
 }
 
@@ -171,7 +171,6 @@ impl Client {
         Ok(Response { status, session, text: text.map_err(|error| format!("{url}: {error}"))? })
     }
 
-    /// Downloads a file.
     pub fn get(&self, url: &str, timeout: Duration) -> Result<(u16, Vec<u8>), String> {
         let request = self.http.get(url).config().timeout_global(Some(timeout)).build();
         let mut response = request.call().map_err(|error| error.to_string())?;

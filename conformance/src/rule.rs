@@ -7,7 +7,6 @@ pub struct Rule {
     pub id: &'static str,
     /// Where the protocol says it, such as `specification 6.2`.
     pub section: &'static str,
-    /// The rule in one sentence.
     pub sentence: &'static str,
     /// The optional tools and profiles that the check needs.
     pub needs: Vec<&'static str>,

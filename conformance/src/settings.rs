@@ -11,7 +11,6 @@ use crate::mcp::shorten;
 /// Access tokens of the identities that the checks use.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Tokens {
-    /// Two agents.
     pub agents: [String; 2],
     /// Two people of one group.
     pub people: [String; 2],
@@ -51,7 +50,6 @@ pub struct Settings {
     pub sections: Vec<String>,
     /// Number of checks at the same time.
     pub parallel: usize,
-    /// Longest time for a call.
     pub call_timeout: Duration,
     /// Longest time for a check, without the time that it waits for the server's clock.
     pub check_timeout: Duration,

@@ -1,6 +1,6 @@
 //! RFC 3339 times, as far as checks need them.
 
-/// Seconds since 1970.
+/// Parses an RFC 3339 time into seconds since 1970.
 pub fn seconds(text: &str) -> Option<f64> {
     let (date, time) = text.split_once(['T', 't'])?;
     let mut date = date.splitn(3, '-').map(str::parse::<i64>);

@@ -12,7 +12,7 @@ const TEXT_BYTES_MAX: usize = 1000;
 /// The whole message of an issue about a missing key, as the protocol words it.
 pub(crate) const MISSING: &str = "missing";
 
-/// Only this many issues get suggestions, because each takes time.
+/// Maximum number of issues that get suggestions, because each takes time.
 const SUGGESTIONS_MAX: usize = 50;
 
 /// Issues in the order found, at most [`ISSUES_MAX`].

@@ -1,8 +1,8 @@
 //! Finds the name that an author probably meant.
 
-/// Longer names are not compared, because the time grows with the square of the length.
+/// Maximum length of a name that is compared, because the time grows with the square of the length.
 const NAME_CHARS_MAX: usize = 64;
-/// Further names are not compared.
+/// Maximum number of names that are compared.
 const NAMES_MAX: usize = 1000;
 
 /// The known name that differs from `name` in the fewest letters. `None` if all differ in more than a third.

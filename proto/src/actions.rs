@@ -25,19 +25,19 @@ pub const REFERENCE: &str = "$result";
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct ActionRule {
-    /// Ids of agent steps.
+    /// The ids of the agent steps that propose the action.
     pub proposed_in: BTreeSet<String>,
     /// The first of [all tiers](Self::tiers).
     pub first_tier: Tier,
-    /// All of them must hold.
+    /// The checks that each call must pass.
     pub require: Checks,
-    /// If there are any, a call for which all hold only reads, and is no action.
+    /// The checks for read-only calls. If there are any, a call that passes all of them only reads, and is no action.
     pub reads_if: Checks,
-    /// By pointer.
+    /// How to show each argument, by JSON pointer.
     pub show: BTreeMap<String, Show>,
     /// Whether the tool gets a receipt for each call.
     pub receipt: bool,
-    /// By name.
+    /// The limits across runs, by name.
     pub limits: BTreeMap<String, Limit>,
     /// A call must begin within this time after its approval. Since feature level 6, and stored with its
     /// [`ToolRule`](crate::tools::ToolRule), like the fields below.
@@ -245,7 +245,7 @@ pub struct Show {
     pub currency: Option<String>,
     /// Whether the amount is in cents, or the like.
     pub minor_units: bool,
-    /// Since feature level 6, and stored with its [`ToolRule`](crate::tools::ToolRule), like the next field.
+    /// The kind of the value. Since feature level 6, and stored with its [`ToolRule`](crate::tools::ToolRule), like the next field.
     #[serde(skip)]
     pub kind: Option<ValueKind>,
     #[serde(skip)]

@@ -12,13 +12,13 @@ pub const TOKEN_PREFIX: &str = "quorate_key_";
 /// The identity id of a key is this and its name.
 pub const IDENTITY_PREFIX: &str = "key:";
 
-/// In place of a step id, which it cannot be: the key starts runs of the process. Since feature level 4.
+/// A marker in place of a step id, meaning that the key starts runs of the process. No step can have this id. Since feature level 4.
 pub const START: &str = "+start";
 
 /// An agent key without its secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AgentKey {
-    /// Unique in the cluster.
+    /// The key's id, which is unique in the cluster.
     pub id: String,
     /// Keys with the same name are the same identity, so that one can replace the other.
     pub name: String,

@@ -68,7 +68,7 @@ pub struct ApprovalReview {
 pub struct Absence {
     pub deputy: Assigned,
     pub since: Timestamp,
-    /// `None`: the person does not come back.
+    /// The end of the absence, or `None` if the person does not come back.
     pub until: Option<Timestamp>,
 }
 

@@ -20,7 +20,7 @@ pub const SCHEDULED: &str = "$scheduled";
 pub struct Bindings {
     /// The first field, so that it can be decoded alone.
     pub rules: RunRules,
-    /// By name, like the webhooks.
+    /// The schedules by name, like the webhooks.
     pub schedules: BTreeMap<String, Schedule>,
     pub inbound: BTreeMap<String, InboundWebhook>,
 }
@@ -59,7 +59,7 @@ impl RunRules {
         self.key.iter().flat_map(|key| key.split(KEY_SEPARATOR))
     }
 
-    /// The same rules, with the exclusions that tiers imply among those of `four_eyes`.
+    /// Adds the exclusions that approval tiers imply to those of `four_eyes`.
     #[must_use]
     pub fn with_tier_exclusions(mut self) -> Self {
         let tools = &self.controls.tools;
@@ -85,7 +85,7 @@ impl RunRules {
     }
 }
 
-/// Without controls, these are the bytes of feature level 3.
+/// The stored form of `RunRules`. Without controls, its bytes are those of feature level 3.
 #[derive(Serialize, Deserialize)]
 struct StoredRules {
     key: StoredKey,
@@ -161,7 +161,7 @@ pub struct InstallRules {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schedule {
     pub cron: String,
-    /// Such as `Europe/Berlin`.
+    /// The time zone, such as `Europe/Berlin`.
     pub zone: String,
     pub inputs: Object,
     /// Whether a run starts while the previous one is open.
@@ -198,7 +198,7 @@ impl InboundWebhook {
     }
 }
 
-/// Without options, these are the bytes of feature level 3.
+/// The stored form of `InboundWebhook`. Without options, its bytes are those of feature level 3.
 #[derive(Serialize, Deserialize)]
 struct StoredInbound {
     secret: String,
@@ -247,7 +247,7 @@ impl From<StoredInbound> for InboundWebhook {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Signature {
-    /// Standard Webhooks.
+    /// A signature of the Standard Webhooks specification.
     Standard,
     /// `header` has the HMAC-SHA256 of the body. `id` finds the delivery id: a header's name, or a JSON pointer.
     Hmac { header: String, id: String },
@@ -284,11 +284,11 @@ pub enum Occasion {
 /// Who may do what with a process (ACCESS).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Access {
-    /// `None`: everybody in the organization.
+    /// Who may start runs. `None` means everybody in the organization.
     pub starters: Option<BTreeSet<Principal>>,
     /// People who count as operators for this process.
     pub owners: BTreeSet<Principal>,
-    /// `None`: everybody in the organization. Otherwise the runs are restricted.
+    /// Who may read runs. `None` means everybody in the organization. Otherwise the runs are restricted.
     pub readers: Option<BTreeSet<Principal>>,
     /// Who works an agent step, by its id. `*` stands for all other steps.
     pub agents: BTreeMap<String, BTreeSet<Principal>>,
@@ -304,6 +304,6 @@ impl Access {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Exclusion {
     pub requester: bool,
-    /// Those who gave the approvals with these step ids.
+    /// The ids of the approval steps whose approvers are excluded.
     pub approvers_of: BTreeSet<String>,
 }

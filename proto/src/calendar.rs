@@ -10,7 +10,7 @@ const DAY_MS: i64 = 86_400_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CalendarUnit {
     Day,
-    /// From Monday on.
+    /// A week that starts on Monday.
     Week,
     Month,
     Quarter,
@@ -46,7 +46,7 @@ impl CalendarUnit {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Calendar {
     pub unit: CalendarUnit,
-    /// Such as `Europe/Berlin`.
+    /// The time zone, such as `Europe/Berlin`.
     pub zone: String,
     /// The offsets of the zone, from the node that has read the bindings. Replicas can have different databases of zones.
     pub days: Days,

@@ -65,11 +65,11 @@ impl ListedOutcome {
 pub enum CallFacet {
     All,
     Process(String),
-    /// `SERVER/TOOL`.
+    /// The calls of this tool, as `SERVER/TOOL`.
     Tool(String),
-    /// Identity id.
+    /// The calls of the agent with this identity id.
     Agent(String),
-    /// Identity id.
+    /// The calls approved by the person with this identity id.
     Approver(String),
     Outcome(ListedOutcome),
     /// A word of its arguments. Since feature level 6.

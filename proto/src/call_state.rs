@@ -4,18 +4,18 @@ use crate::tools::CallOutcome;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CallState {
-    /// It has begun, and nobody knows more. It may still be running.
+    /// The call has begun, and nobody knows more. It may still be running.
     Unknown,
     Done,
     /// The tool has answered with an error. It may have had an effect before.
     Failed,
-    /// It has not reached the tool.
+    /// The call has not reached the tool.
     NotMade,
     /// A person has said that it happened.
     Happened,
     /// A person has said that it did not happen.
     Denied,
-    /// It is done, and people have allowed a second effect.
+    /// The call is done, and people have allowed a second effect.
     WrittenOff,
     /// A person has made an action outside of Quorate.
     MadeByHand,
@@ -24,7 +24,7 @@ pub enum CallState {
 /// What somebody learns or decides about a call after its beginning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CallNews {
-    /// From its agent.
+    /// The call's agent has reported this outcome.
     Ended(CallOutcome),
     Happened,
     /// A person lets it no longer count: it did not happen, or she wants a second effect.
@@ -32,7 +32,7 @@ pub enum CallNews {
 }
 
 impl CallState {
-    /// For example, a call that a person has denied is done once its agent reports that.
+    /// Returns the state after this news. For example, a call that a person has denied is done once its agent reports that.
     #[must_use]
     pub fn after(self, news: CallNews) -> Self {
         match news {

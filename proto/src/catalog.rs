@@ -16,7 +16,6 @@ use crate::retention::Rules;
 use crate::schedules::{ScheduleCommand, ScheduleId};
 use crate::settings::SettingsReport;
 
-/// A command for the catalog group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CatalogCommand {
     /// Adds a key to the key ring. The newest key signs, and all keys verify.
@@ -53,14 +52,14 @@ pub enum CatalogCommand {
     Retire {
         org: String,
         process: String,
-        /// `false` restores the process.
+        /// Whether to retire the process. `false` restores it.
         retired: bool,
         /// Identity id of the operator.
         by: String,
     },
     /// Changes the nodes or the placement of the cluster.
     Node(NodeCommand),
-    /// The same for an operator. A change is added to the audit record of the operator's organization.
+    /// A node command from an operator. A change is added to the audit record of the operator's organization.
     NodeByOperator {
         org: String,
         /// Identity id of the operator.
@@ -85,7 +84,7 @@ pub enum CatalogCommand {
     /// Stores who a person is, for notices about work. Keeps the person's choices unless there are new ones.
     RememberPerson {
         org: String,
-        /// Identity id.
+        /// The person's identity id.
         id: String,
         /// The e-mail address, if it is known.
         address: Option<String>,
@@ -130,7 +129,7 @@ pub enum CatalogCommand {
     /// Stores the name and address by which a person is shown. What is `None` stays as it is.
     NamePerson {
         org: String,
-        /// Identity id.
+        /// The person's identity id.
         id: String,
         name: Option<String>,
         address: Option<String>,
@@ -142,7 +141,7 @@ pub enum CatalogCommand {
         org: String,
         process: String,
         version: u32,
-        /// `false` restores the version.
+        /// Whether to retire the version. `false` restores it.
         retired: bool,
         /// Identity id of the operator.
         by: String,
@@ -201,11 +200,11 @@ pub enum CatalogCommand {
 pub struct AuditNote {
     pub what: String,
     pub run: Option<RunId>,
-    /// Without content of a run, which must be erasable.
+    /// The details of the note. They hold no content of a run, which must be erasable.
     pub details: Vec<String>,
 }
 
-/// All of it takes effect, or nothing. The reply is [`CatalogReply::Published`], with version 0 if there is only a draft.
+/// An atomic change of a process's bindings. The reply is [`CatalogReply::Published`], with version 0 if there is only a draft.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetBindings {
     pub org: String,
@@ -214,15 +213,15 @@ pub struct SetBindings {
     pub by: String,
     /// The number of the bindings that the proposer has read, or 0 for none. The command is refused if it has changed.
     pub seen_number: Option<u64>,
-    /// The same for the numbers of the latest version and of its role map.
+    /// The numbers of the latest version and of its role map, as the proposer has read them. The command is refused if they have changed.
     pub seen_version: Option<(u32, u64)>,
     /// A draft to import first.
     pub import: Option<ImportDraft>,
     /// The hash of the draft to publish.
     pub publish: Option<String>,
-    /// For the latest version. Other roles keep their groups.
+    /// The new groups of roles in the latest version. Other roles keep their groups.
     pub roles: BTreeMap<String, String>,
-    /// For the latest version. With `None`, an existing version keeps its group.
+    /// The escalation group of the latest version. With `None`, an existing version keeps its group.
     pub escalations: Option<String>,
     pub bindings: Bindings,
     /// One line for each changed field, for the audit record.
@@ -240,7 +239,7 @@ pub struct NoticeChoices {
 /// Which e-mails a person gets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MailChoice {
-    /// New work and reminders.
+    /// Mails about new work, and reminders.
     #[default]
     All,
     /// Reminders, also of overdue work.
@@ -275,7 +274,7 @@ pub enum NodeCommand {
     /// Adds the initial nodes and the placement of the initial shards. Every initial node proposes this; only the first
     /// proposal has an effect.
     AddInitialNodes {
-        /// By node number.
+        /// The nodes, by node number.
         nodes: BTreeMap<u64, Node>,
         /// The replication factor of all shards. It never changes.
         replication_factor: u16,
@@ -291,7 +290,7 @@ pub enum NodeCommand {
     /// Moves one replica of a shard. Refused if `from` is no longer the shard's placement.
     SetPlacement {
         shard: u16,
-        /// The present placement.
+        /// The nodes of the current placement.
         from: BTreeSet<u64>,
         /// The new placement, which may differ in one replica.
         to: BTreeSet<u64>,
@@ -338,7 +337,6 @@ pub enum NodeCommand {
     RemoveFinally { node: u64 },
 }
 
-/// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Node {
     /// Host and port for other nodes.
@@ -369,7 +367,7 @@ pub struct ImportDraft {
 /// Bindings that have no effect until their draft is published.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DraftBindings {
-    /// A `bindings.yaml`.
+    /// The text of a `bindings.yaml`.
     pub text: String,
     /// The number of the process's bindings when the author began.
     pub seen_number: u64,
@@ -377,20 +375,19 @@ pub struct DraftBindings {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SuggestedFiles {
-    /// A `PROCESS.md`.
+    /// The text of a `PROCESS.md`.
     pub source: String,
     pub bindings: SuggestedBindings,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SuggestedBindings {
-    /// A `bindings.yaml`.
+    /// The text of a `bindings.yaml`.
     Text(String),
-    /// Those of the process with this name, which the author may not read.
+    /// The bindings of the process with this name, which the author may not read.
     Of(String),
 }
 
-/// The replies of the catalog group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CatalogReply {
     /// The key got this number.
@@ -399,7 +396,6 @@ pub enum CatalogReply {
     },
     DraftImported,
     Published {
-        /// Number of the latest version.
         version: u32,
         /// Whether this command created the version.
         created: bool,
@@ -415,6 +411,6 @@ pub enum CatalogReply {
     /// The key was withdrawn, now or earlier.
     KeyWithdrawn,
     PersonRemembered,
-    /// To commands without a result, such as those about retention and the clock.
+    /// The reply to commands without a result, such as those about retention and the clock.
     Done,
 }

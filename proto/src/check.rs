@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 /// What a node learned from the evaluator about a submission. The state machine decides what follows from it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Evaluation {
-    /// Name of the model.
     pub model: String,
     /// One answer to each question of the step. `None` if the evaluator did not answer.
     pub answers: Option<Vec<Answer>>,
@@ -17,7 +16,6 @@ pub struct Evaluation {
     pub may_have_members: bool,
 }
 
-/// An answer to one question.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
     /// The probability of "yes".
@@ -31,10 +29,10 @@ pub enum Answer {
 /// The thresholds for questions without their own (profile-check §5).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Thresholds {
-    /// `limits.checkPass`
+    /// The default threshold for passing (`limits.checkPass`).
     pub pass: Number,
-    /// `limits.checkFail`
+    /// The default threshold for failing (`limits.checkFail`).
     pub fail: Option<Number>,
-    /// `limits.checkConfidence`
+    /// The default minimum confidence (`limits.checkConfidence`).
     pub confidence: Number,
 }

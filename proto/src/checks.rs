@@ -7,7 +7,7 @@ pub use crate::condition::VALUES_MAX;
 use crate::condition::{Relation, at};
 use crate::money::by_currency;
 
-/// In a file: `{ /amount: { above: 100 }, /order: { equals: { path: inputs.order } } }`.
+/// Checks of a call's arguments. In a file: `{ /amount: { above: 100 }, /order: { equals: { path: inputs.order } } }`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checks(pub Vec<Check>);
 
@@ -51,7 +51,7 @@ impl Checks {
         all
     }
 
-    /// `None` if it has a part that this release does not know.
+    /// Parses checks, or returns `None` if they have a part that this release does not know.
     pub fn from_json(json: &Object) -> Option<Self> {
         let mut checks = Vec::new();
         for (pointer, of_pointer) in json.iter() {

@@ -77,7 +77,7 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     decode_all(FORMAT, bytes)
 }
 
-/// Like [`decode`], for a value of format 1.
+/// Decodes a value of data format 1, like [`decode`].
 pub fn decode_format_1<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     decode_all(FORMAT_1, bytes)
 }
@@ -121,7 +121,7 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Named<T> {
     }
 }
 
-/// Like `serde_bytes`, for a list of keys and values.
+/// Serializes a list of keys and values as bytes, like `serde_bytes`.
 pub mod byte_rows {
     use serde::{Deserialize, Deserializer, Serializer};
     use serde_bytes::{ByteBuf, Bytes};

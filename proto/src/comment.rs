@@ -14,7 +14,7 @@ pub struct Comment {
     pub question: Option<Question>,
 }
 
-/// It is open until the person comments, or the work item is closed.
+/// A question to a person about a work item. It is open until the person comments, or the item is closed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Question {
     /// The number of the work item.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// One check judges at most this many values, in all actions together.
 pub const VALUES_MAX: usize = 10_000;
 
-/// All of its comparisons must hold. In a file: `{ inputs.amount: { above: 100, at_most: 5000 } }`.
+/// Comparisons that must all hold. In a file: `{ inputs.amount: { above: 100, at_most: 5000 } }`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Condition(pub Vec<Comparison>);
 
@@ -29,7 +29,7 @@ pub enum Relation {
     Equals,
     NotEquals,
     OneOf,
-    /// With `true` or `false`. Null counts as missing. Since feature level 5, like the next one.
+    /// Whether the value exists, compared with `true` or `false`. Null counts as missing. Since feature level 5, like the next one.
     Exists,
     /// A part of a text, or an element of a list.
     Contains,
@@ -99,7 +99,7 @@ pub fn at_mut<'a>(value: &'a mut Value, pointer: &str) -> Option<&'a mut Value> 
 }
 
 impl Comparison {
-    /// `None` if the value is missing, or has another type. Only `exists` can judge a missing value.
+    /// Whether the comparison holds. `None` if the value is missing, or has another type. Only `exists` can judge a missing value.
     pub fn holds(&self, found: Option<&Value>) -> Option<bool> {
         let order = || Some(found?.as_number()?.cmp(self.value.as_number()?));
         match self.relation {
@@ -140,12 +140,12 @@ impl Comparison {
         label
     }
 
-    /// Such as "is above 100".
+    /// Describes the comparison, such as "is above 100".
     pub fn predicate(&self) -> String {
         self.predicate_with(&for_people(&self.value))
     }
 
-    /// The same with the value in another format.
+    /// Describes the comparison, with its value already formatted.
     pub fn predicate_with(&self, value: &str) -> String {
         match self.relation {
             _ if split_need_path(&self.path).is_some() => "meets its approval_if".to_owned(),
@@ -175,7 +175,7 @@ impl Comparison {
     }
 }
 
-/// `None` if their types differ.
+/// Whether two values are equal. `None` if their types differ.
 fn equals(one: &Value, other: &Value) -> Option<bool> {
     (std::mem::discriminant(one) == std::mem::discriminant(other)).then(|| one == other)
 }
@@ -227,7 +227,7 @@ impl Condition {
         all
     }
 
-    /// `None` if it has a part that this release does not know.
+    /// Parses a condition, or returns `None` if it has a part that this release does not know.
     pub fn from_json(json: &Object) -> Option<Self> {
         let mut comparisons = Vec::new();
         for (path, of_path) in json.iter() {
@@ -241,7 +241,7 @@ impl Condition {
     }
 }
 
-/// Such as "Amount is above 100 and Currency is “EUR”".
+/// Describes the condition, such as "Amount is above 100 and Currency is “EUR”".
 impl fmt::Display for Condition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let parts: Vec<_> = self.0.iter().map(|part| format!("{} {}", part.label(), part.predicate())).collect();

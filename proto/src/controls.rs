@@ -18,7 +18,7 @@ pub const NEEDS_MAX: usize = 12;
 /// What a run needs to reach a step or a finish, by its id.
 pub type Gates = BTreeMap<String, Vec<Need>>;
 
-/// The default changes nothing.
+/// The controls in a process's bindings, such as gates and tool rules. The default changes nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Controls {
     pub gates: Gates,
@@ -98,7 +98,7 @@ impl Need {
         [&self.approval].into_iter().chain(&self.formerly).map(String::as_str)
     }
 
-    /// As in the bindings and in signed records.
+    /// Converts the need to JSON, as in the bindings and in signed records.
     pub fn to_json(&self) -> Value {
         let mut fields = Object::new();
         fields.set("needs", self.approval.as_str());
@@ -124,14 +124,14 @@ impl Need {
 pub struct InvolvedPeople {
     /// The people at these paths of run data.
     pub people_in: BTreeSet<String>,
-    /// Those who did the tasks or agent steps with these ids, in any attempt.
+    /// The ids of the tasks and agent steps whose workers count as involved, in any attempt.
     pub workers_of: BTreeSet<String>,
 }
 
 /// Names of secrets in the settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutboundSecrets {
-    /// Signs too, during a rotation.
+    /// A second secret that also signs, during a rotation.
     pub second: Option<String>,
     /// The value of each header, by its name.
     pub headers: BTreeMap<String, String>,

@@ -17,7 +17,7 @@ pub enum CounterCommand {
     Resolve(Vec<(UseId, Hold, Fate)>),
     /// Adds a use, whether or not the counter has room. Since feature level 6, like the next two.
     Count(Named<LateUse>),
-    /// To the shard of their runs: the counters have these late uses.
+    /// Tells the shard of their runs that the counters have these late uses.
     Counted(Vec<UseId>),
     Recount(Named<RecountCommand>),
 }
@@ -25,7 +25,7 @@ pub enum CounterCommand {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CounterQuery {
     Place(CounterId),
-    /// To the shard of these runs.
+    /// Asks the shard of these runs what became of the holds.
     Fates(Vec<Hold>),
     Usage {
         org: String,
@@ -40,7 +40,7 @@ pub enum CounterQuery {
         reader: Box<Caller>,
         items: Vec<WorkItemId>,
     },
-    /// A shard answers for those that it has.
+    /// Asks for the used amounts of these counters. A shard answers for those that it has.
     Used(Vec<CounterId>),
 }
 

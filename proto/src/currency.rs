@@ -10,7 +10,7 @@ const ISO_CODES: &str = "AED AFN ALL AMD ANG AOA ARS AUD AWG AZN BAM BBD BDT BGN
     SBD SCR SDG SEK SGD SHP SLE SLL SOS SRD SSP STN SVC SYP SZL THB TJS TMT TND TOP TRY TTD TWD TZS UAH UGX USD USN UYI UYU UYW UZS \
     VED VES VND VUV WST XAF XCD XCG XOF XPF YER ZAR ZMW ZWG ZWL";
 
-/// Stripe differs from ISO 4217 in ISK, MGA and UGX, and Adyen in CLP, CVE, IDR and ISK.
+/// The currencies whose decimals are disputed. Stripe differs from ISO 4217 in ISK, MGA and UGX, and Adyen in CLP, CVE, IDR and ISK.
 pub const DISPUTED: [&str; 6] = ["CLP", "CVE", "IDR", "ISK", "MGA", "UGX"];
 
 /// Names of arguments that hold a currency, in lower case and without `_` or `-`.
@@ -35,7 +35,7 @@ pub fn is_code(text: &str) -> bool {
     text.len() == 3 && text.bytes().all(|letter| letter.is_ascii_alphabetic())
 }
 
-/// `code` is in capitals.
+/// Whether a code in capitals is an ISO 4217 currency.
 pub fn is_iso(code: &str) -> bool {
     is_code(code) && ISO_CODES.contains(code)
 }

@@ -40,9 +40,9 @@ impl Entry {
 pub enum Command {
     Catalog(CatalogCommand),
     Shard(ShardCommand),
-    /// For any group. Changes nothing: each replica computes a digest of its state as of this entry, to compare them.
+    /// Makes each replica of any group compute a digest of its state as of this entry, for comparison. It changes nothing.
     ComputeDigest,
-    /// For any group. Afterwards, `rows` are the only rows in `keys`. Only the migration from format 1 writes it.
+    /// Makes `rows` the only rows in `keys`, in any group. Only the migration from format 1 writes it.
     ReplaceRows {
         keys: Range<Vec<u8>>,
         rows: Vec<StateRow>,

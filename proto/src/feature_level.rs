@@ -139,6 +139,6 @@ impl fmt::Display for FeatureLevels {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Release {
     pub levels: FeatureLevels,
-    /// Since when the node has had a release with these levels.
+    /// The time since which the node has run a release with these levels.
     pub since: Timestamp,
 }

@@ -22,7 +22,7 @@ pub enum Counter {
     Ended(Option<String>),
     /// Runs with an outcome whose time from start to end is in this [`bucket`].
     Duration(u16),
-    /// Of the step at this position.
+    /// A counter of the step at this position.
     Step(u32, StepCounter),
     /// Runs in which a call or a proposal was refused. Since feature level 5.
     RefusedCall,
@@ -36,7 +36,7 @@ pub enum StepCounter {
     /// The run had reached the step before.
     Repeated,
     Escalated,
-    /// Includes rejections and failures.
+    /// The number of completions, including rejections and failures.
     Completed,
     Rejected,
     /// Completed attempts whose time without a claim is in this [`bucket`].
@@ -55,7 +55,7 @@ pub enum StepCounter {
     /// What agents have reported. Since feature level 4, like the counters below.
     InputTokens,
     OutputTokens,
-    /// In millionths of the organization's currency.
+    /// The cost, in millionths of the organization's currency.
     Cost,
     /// The tokens that `Cost` leaves out.
     UnpricedTokens,
@@ -85,7 +85,7 @@ pub enum CheckVerdict {
 impl CheckVerdict {
     pub const ALL: [Self; 4] = [Self::Pass, Self::Fail, Self::Unsure, Self::Error];
 
-    /// As in run data.
+    /// Returns the verdict's name in run data.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Pass => "pass",
@@ -233,7 +233,7 @@ pub struct FigureScope {
 /// The counters of a [`FigureScope`], in one shard or in several.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FigureCounts {
-    /// Of the whole period, and the open steps of all periods.
+    /// The tally of the whole period, with the open steps of all periods.
     pub total: Tally,
     /// Started, open and ended runs and their durations, by the day of their start. Earlier releases send no durations.
     pub days: BTreeMap<Timestamp, Tally>,
@@ -261,7 +261,7 @@ pub struct ProcessCounts {
 /// How long open steps have waited. This changes without a write, so it is read from the open runs instead of counters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenWork {
-    /// By step id.
+    /// The open attempts, by step id.
     pub steps: BTreeMap<String, OpenAttempts>,
     /// Runs with at least one overdue step.
     pub overdue_runs: u64,
@@ -296,7 +296,7 @@ impl ProcessCounts {
 /// Selects the runs behind a figure. Since feature level 3.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FigureFilter {
-    /// By version, since a step can move. A run must add to a counter in one of the inclusive ranges of its version.
+    /// Inclusive ranges of counters by version, since a step can move. A run must add to a counter in one range of its version.
     pub counters: BTreeMap<u32, Vec<(Counter, Counter)>>,
     /// Whether the counter must be that of an open step that is overdue, or of its run.
     pub is_overdue: bool,

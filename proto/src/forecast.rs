@@ -10,7 +10,7 @@ use crate::question::LimitUnit;
 
 /// An approval can allow this many actions past their limits. The others get a question of their own.
 pub const SEEN_MAX: usize = 100;
-/// Of one [`LimitFinding::seen`].
+/// Maximum length of one [`LimitFinding::seen`].
 pub const SEEN_BYTES_MAX: usize = 80;
 
 /// One waiting action under one limit, as the shard of its run knows it.
@@ -24,7 +24,7 @@ pub struct Probe {
     pub demands: Vec<Demand>,
     /// Why the limit cannot judge the action, or one of its currencies.
     pub doubt: Option<String>,
-    /// Such as `1d` or `2027-01`. `None` for `once_for`.
+    /// The limit's period, such as `1d` or `2027-01`. `None` for `once_for`.
     pub period: Option<String>,
     pub waits: bool,
     /// What the reader's approval does if the action neither fits nor waits.
@@ -50,7 +50,7 @@ pub struct LimitFinding {
     pub action: u32,
     pub limit: String,
     pub state: LimitState,
-    /// Set unless the action fits, or the state is unknown.
+    /// What happens after an approval. Set unless the action fits the limit, or the state is unknown.
     pub then: Option<AfterApproval>,
     /// Decimal numbers, in major units if there is a currency. `used` has the earlier actions of the same work item. It is missing if it is
     /// not known, and in a restricted process.
@@ -61,10 +61,10 @@ pub struct LimitFinding {
     /// Whether those numbers count actions.
     pub is_count: bool,
     pub period: Option<String>,
-    /// Of a repeat: when another action with the same value began, and in which run.
+    /// For a repeated value: when another action with that value began, and in which run.
     pub first_at: Option<String>,
     pub run: Option<String>,
-    /// Of a repeat within the work item: the earlier action.
+    /// For a value repeated within the work item: the number of the earlier action.
     pub same_as: Option<u32>,
     /// Why the limit cannot judge the action.
     pub why: Option<String>,
@@ -103,7 +103,7 @@ pub enum AfterApproval {
     Waits,
     /// Nobody may let it go past the limit.
     Refused,
-    /// Those who may allow it get a question before the call.
+    /// The people who may allow the call get a question before it is made.
     #[serde(other)]
     Asked,
 }

@@ -54,7 +54,7 @@ impl Caller {
         self.grants.insert(grant);
     }
 
-    /// The same caller at a page or a command.
+    /// Returns this caller as pages and commands use it: a person gets no verdicts of blind samples.
     #[must_use]
     pub fn without_verdicts(&self) -> Self {
         let mut caller = self.clone();
@@ -98,7 +98,7 @@ impl Caller {
         self.grants().filter_map(|grant| if let Grant::Publishes(process) = grant { Some(process) } else { None })
     }
 
-    /// The same agent at a gateway. The record names the gateway as its client.
+    /// Marks an agent as calling through this gateway. The record names the gateway as its client.
     #[must_use]
     pub fn through(mut self, gateway: &str) -> Self {
         self.grant(Grant::Through(gateway));

@@ -42,7 +42,6 @@ impl HomeMove {
 pub struct ShardHomes {
     /// The shard's own number.
     pub shard: u16,
-    /// The number of initial shards.
     pub initial: u16,
     pub from: u16,
     /// Equal to `from` between moves.
@@ -72,8 +71,8 @@ pub enum HomesCommand {
     /// The shard stops being the home of the ids that leave it in the layout `to`. Deletes their reservations before the key
     /// `received`, which the new homes have stored. The reply has the next ones, or is `Done`.
     Send { to: u16, received: Option<Vec<u8>> },
-    /// To the new home: stores these ids, except those that it has.
+    /// Makes the new home shard store these ids, except those that it has.
     Receive(Vec<MovedId>),
-    /// To a former home: the present homes have freed these ids of deleted runs and files.
+    /// Tells a former home shard that the current homes have freed these ids of deleted runs and files.
     ForgetFreed(Vec<ReservedRequest>),
 }

@@ -12,7 +12,7 @@ const ALPHABET: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ShardedId {
     pub shard: u16,
-    /// Chosen by the proposer.
+    /// The random part of the id, chosen by the proposer.
     pub random: [u8; 10],
 }
 

@@ -4,10 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::condition::Condition;
 
-/// The default changes nothing.
+/// The options of an inbound webhook. The default changes nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InboundOptions {
-    /// Is valid too, during a rotation.
+    /// A second secret that is also valid, during a rotation.
     pub second_secret: Option<String>,
     /// A header's name or a pointer. It replaces the sender's usual place of the delivery id.
     pub id: Option<String>,
@@ -24,7 +24,7 @@ pub struct InboundOptions {
 /// Whether deliveries reach live runs or test runs. Since feature level 5.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InboundModes {
-    /// `None`: the URL decides.
+    /// The mode of all deliveries. With `None`, the URL decides.
     pub fixed: Option<InboundMode>,
     /// Whether a delivery that its sender marks as a test may move live runs.
     pub tests_are_live: bool,
@@ -44,7 +44,7 @@ pub struct Scheme {
     /// itself.
     pub signed: Option<String>,
     pub timestamp: Option<HeaderPart>,
-    /// `None`: either.
+    /// The signature's encoding. `None` accepts either.
     pub encoding: Option<Encoding>,
 }
 

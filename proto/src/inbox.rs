@@ -10,11 +10,10 @@ use crate::id::WorkItemId;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InboxQuery {
     pub caller: Caller,
-    /// Each of these words must be in the inputs, the requester's address, or the name of the run, process or step. Empty: all items.
+    /// Words that must each be in the inputs, the requester's address, or the name of the run, process or step. Empty matches all items.
     pub search: String,
     /// Items that were opened after this time are new.
     pub seen: Timestamp,
-    /// The number of items to return.
     pub limit: usize,
 }
 
@@ -51,7 +50,7 @@ pub struct InboxItem {
     pub escalation: Option<InboxEscalation>,
     /// Whether the step was completed or decided before, and is now done again.
     pub is_again: bool,
-    /// `mode: "test"`.
+    /// Whether the run has `mode: "test"`.
     pub is_test: bool,
 }
 

@@ -20,9 +20,9 @@ pub struct Limit {
     pub from_text: bool,
     /// A pointer to the currency's code.
     pub currency: Option<String>,
-    /// By the code in capitals. A count, or a sum without a currency, has only the empty code.
+    /// The maximum for each currency code, in capitals. A count, or a sum without a currency, has only the empty code.
     pub at_most: BTreeMap<String, Amount>,
-    /// `None` for `once_for`. With a calendar, it is [the longest period](crate::calendar::CalendarUnit::longest).
+    /// The period, or `None` for `once_for`. With a calendar, it is [the longest period](crate::calendar::CalendarUnit::longest).
     pub per: Option<Span>,
     /// Pointers into the arguments, and paths into run data. Each combination of their values has its own counter.
     pub for_each: Vec<String>,
@@ -32,7 +32,7 @@ pub struct Limit {
     /// `None`: the escalation group. Since feature level 6, and stored with its [`ToolRule`](crate::tools::ToolRule), like the next field.
     #[serde(skip)]
     pub allowed_by: Option<AllowedBy>,
-    /// `None`: the period moves with the clock.
+    /// The calendar of the periods. With `None`, the period is a sliding window.
     #[serde(skip)]
     pub calendar: Option<Calendar>,
 }
@@ -44,7 +44,7 @@ pub enum AllowedBy {
     Nobody,
 }
 
-/// As in the bindings.
+/// Formats the value as the bindings write it.
 impl std::fmt::Display for AllowedBy {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
@@ -77,7 +77,7 @@ impl Limit {
         }
     }
 
-    /// For people, such as `1d` or `2027-01`. `None` for `once_for`.
+    /// Names the period at this time, such as `1d` or `2027-01`. `None` for `once_for`.
     pub fn period(&self, at: Timestamp) -> Option<String> {
         self.calendar.as_ref().map(|calendar| calendar.period(at)).or_else(|| self.per.map(period_text))
     }
@@ -89,7 +89,7 @@ impl Limit {
         [Some(name.to_owned()), money, period].into_iter().flatten().collect::<Vec<_>>().join(" ")
     }
 
-    /// As in the bindings.
+    /// Converts the limit to JSON, as in the bindings.
     pub fn to_json(&self) -> Object {
         let mut fields = Object::new();
         let values = match &self.for_each[..] {
@@ -127,7 +127,7 @@ impl Limit {
     }
 }
 
-/// Such as `90m` or `1d`.
+/// Formats a period, such as `90m` or `1d`.
 pub fn period_text(Span(ms): Span) -> String {
     let units = [(86_400_000, 'd'), (3_600_000, 'h')];
     let (length, unit) = units.into_iter().find(|(length, _)| ms.is_multiple_of(*length)).unwrap_or((60_000, 'm'));
@@ -140,7 +140,7 @@ pub struct CounterId {
     pub process: String,
     /// The name of the limit. [More](Limit::counter_name) can follow after a space.
     pub limit: String,
-    /// As in [`Limit::at_most`].
+    /// The currency code, as in [`Limit::at_most`].
     pub currency: String,
     /// A hash of the values of `for_each`.
     pub values: [u8; 16],
@@ -173,7 +173,7 @@ pub struct Reserve {
     pub id: UseId,
     pub hold: Hold,
     pub amount: Amount,
-    /// `None`: a person has allowed the action.
+    /// The limit's maximum, or `None` if a person has allowed the action.
     pub at_most: Option<Amount>,
     /// How long it counts. `None`: for ever.
     pub per: Option<Span>,
@@ -182,7 +182,7 @@ pub struct Reserve {
 /// What has become of a reservation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fate {
-    /// Its call can still begin, or a person can still say that it did not happen.
+    /// The call can still begin, or a person can still say that it did not happen.
     Open,
     Counts,
     NotMade,
@@ -269,12 +269,12 @@ pub struct Clearance {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Obstacle {
-    /// With the name of the limit. Only below feature level 6, where a call has one counter for each limit.
+    /// The limit with this name is used up. Only below feature level 6, where a call has one counter for each limit.
     Full(String, Full),
     /// Another cluster has created this object, at that time if it is readable.
     Announced(Announcement, Option<Timestamp>),
     /// What does not answer, in words for people.
     Unreachable(String),
-    /// Since feature level 6.
+    /// This counter of a limit is used up. Since feature level 6.
     FullCounter(CounterId, Full),
 }

@@ -14,7 +14,7 @@ use crate::amount::{Amount, minor_digits};
 use crate::condition::{VALUES_MAX, at, for_people};
 use crate::currency;
 
-/// Of an object around a list of amounts. Each amount searches it for a currency.
+/// Maximum number of fields of an object around a list of amounts. Each amount searches it for a currency.
 const FIELDS_MAX: usize = 200;
 
 /// Amounts in major units, by the code of their currency in capitals. In a file: `{ EUR: 100, JPY: 15000 }`.
@@ -38,7 +38,7 @@ pub struct AmountRule {
 /// An amount in major units, such as euros.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Money {
-    /// In capitals.
+    /// The currency code, in capitals.
     pub currency: String,
     pub amount: Amount,
 }
@@ -48,9 +48,9 @@ pub struct Money {
 pub enum Doubt {
     Missing,
     NoAmount,
-    /// Such as `"4.800"`.
+    /// The text can be read as two different numbers, such as `"4.800"`.
     TwoReadings,
-    /// Only of a sum, in which it would hide the other amounts.
+    /// A negative amount in a sum, where it would hide the other amounts.
     Negative,
     NoCurrency,
     /// The rule names this currency, and an argument of the call another.
@@ -116,7 +116,7 @@ impl AmountRule {
         Ok(Money { currency: currency.to_owned(), amount: amount.shifted(decimals).ok_or(Doubt::NoAmount)? })
     }
 
-    /// By how many digits the tool's numbers differ from major units.
+    /// Returns by how many decimal digits the tool's numbers differ from major units.
     pub fn decimals_of(&self, currency: &str) -> Option<u32> {
         if !self.minor_units {
             return Some(0);
@@ -169,7 +169,7 @@ impl AmountRule {
         Ok(totals)
     }
 
-    /// As in the bindings and in signed records.
+    /// Converts the rule to JSON, as in the bindings and in signed records.
     pub fn to_json(&self) -> Object {
         let mut fields = Object::new();
         fields.set(Self::AT, self.at.as_str()).set("currency", self.currency.as_str());
@@ -256,7 +256,7 @@ impl fmt::Display for Money {
     }
 }
 
-/// Continues "The amount".
+/// Describes the doubt, as the rest of a sentence that starts with "The amount".
 impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

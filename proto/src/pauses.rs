@@ -12,14 +12,14 @@ pub enum PauseScope {
     Process(String),
     /// `SERVER/TOOL`, or `SERVER/*` for all tools of a server.
     Tool(String),
-    /// An identity id.
+    /// The writes of the agent with this identity id.
     Agent(String),
 }
 
 impl PauseScope {
     pub const KINDS: [&str; 4] = ["organization", "process", "tool", "agent"];
 
-    /// One of [`Self::KINDS`].
+    /// Returns the scope's kind, one of [`Self::KINDS`].
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Organization => "organization",
@@ -40,7 +40,6 @@ impl PauseScope {
         if let Self::Process(process) = self { Some(process) } else { None }
     }
 
-    /// Whether it stops all writes of this process.
     pub fn covers_process(&self, process: &str) -> bool {
         *self == Self::Organization || self.process() == Some(process)
     }
@@ -54,12 +53,12 @@ impl PauseScope {
         matches!(self, Self::Agent(agent) if agent == id)
     }
 
-    /// For agents, and for all who read a run. They are not told the reason.
+    /// Describes the pause for agents, and for all who read a run. They are not told the reason.
     pub fn sentence(&self) -> String {
         format!("The writes of {self} are paused.")
     }
 
-    /// For the person who has paused or resumed.
+    /// Returns the confirmation for the person who has paused or resumed.
     pub fn confirmation(&self, is_paused: bool) -> String {
         if is_paused {
             format!("{} No further call begins.", self.sentence())
@@ -69,7 +68,7 @@ impl PauseScope {
     }
 }
 
-/// Such as "the process payout".
+/// Names the scope, such as "the process payout".
 impl fmt::Display for PauseScope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the {}", self.kind())?;
@@ -92,7 +91,7 @@ pub enum PauseChange {
         scope: PauseScope,
         reason: String,
     },
-    /// For a protected process, the first one only asks. `is_owner`: whether the bindings name the caller as an owner.
+    /// Resumes writes. For a protected process, the first request only asks. `is_owner`: whether the bindings name the caller as an owner.
     Resume {
         scope: PauseScope,
         reason: String,

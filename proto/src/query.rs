@@ -123,13 +123,13 @@ pub enum Query {
     SearchRefused { org: String, search: RunSearch, version: Option<u32>, after: Option<RunsKey>, limit: usize },
     /// [`Query::RunCount`] for those runs, with the same answer. Since feature level 5.
     CountRefused { org: String, search: RunSearch, version: Option<u32> },
-    /// About the counters of limits. Since feature level 5.
+    /// A query about the counters of limits. Since feature level 5.
     Counters(Box<crate::counters::CounterQuery>),
     /// A page of the writing calls of all runs, newest first. Since feature level 5.
     Calls { org: String, filter: CallFilter, after: Option<CallKey>, limit: usize },
     /// The runs that wait for an owner after a restore. [`QueryAnswer::Work`] answers it. Since feature level 5.
     RestoredRuns { org: String, filter: RestoredFilter, after: Option<WorkKey>, limit: usize },
-    /// Those of these runs with a present result that has not passed its advisory check. Since feature level 5.
+    /// Asks which of these runs have a current result that has not passed its advisory check. Since feature level 5.
     FailedChecks { org: String, runs: Vec<RunId> },
 }
 
@@ -144,28 +144,28 @@ pub enum QueryAnswer {
     Files(Option<(Vec<(FileId, FileCheck)>, u64)>),
     File(Option<FilePart>),
     RequestUsed(bool),
-    /// `None` if the version is not installed.
+    /// The number of the version's role map, or `None` if the version is not installed.
     RoleMap(Option<u64>),
     Clock(Timestamp),
     Usage(Usage),
-    /// `None` if there is no such run.
+    /// A part of the journal, or `None` if there is no such run.
     Journal(Option<JournalPart>),
     Audit(Page<AuditKey, Object>),
     FilesInUse(Vec<FileId>),
     Inbox(Inbox),
     GroupsWithWork(Vec<String>),
-    /// `None` if the item is open, or there is no such item.
+    /// The closed work item, or `None` if it is open or does not exist.
     ClosedItem(Option<Object>),
-    /// Only of files that exist.
+    /// The metadata of the files that exist.
     FileInfo(Vec<(FileId, FileInfo)>),
-    /// Only of processes that have some.
+    /// The expired runs of each process that has any.
     ExpiredRuns(Vec<ExpiredRuns>),
     /// Identity ids, only for the runs of this shard.
     Starters(Vec<(RunId, String)>),
     Figures(FigureCounts),
-    /// By step id.
+    /// The progress reports of agents, by step id.
     Reports(Object),
-    /// Only for the runs of this shard.
+    /// The cases of those runs that are in this shard.
     Cases(Vec<(RunId, Case)>),
     RunCount(RunCount),
     ProcessFigures(ProcessCounts),
@@ -173,20 +173,20 @@ pub enum QueryAnswer {
     Webhooks(ShardWebhooks),
     /// Omits the files about which the shard cannot tell. One `true` of any shard decides.
     FileRights(Vec<(FileId, bool)>),
-    /// `None` if there is no such run.
+    /// The access data of the run, or `None` if there is no such run.
     RunAccess(Option<Box<RunAccess>>),
-    /// By the name of the webhook.
+    /// The delivery counts, by webhook name.
     DeliveryCounts(Vec<(String, DeliveryCounts)>),
-    /// Oldest first.
+    /// The past cases of a step, oldest first.
     StepCases(Vec<Object>),
     OldestStep(OldestStep),
-    /// `None` if there is no such run.
+    /// The run's tool calls, or `None` if there is no such run.
     ToolCalls(Option<Object>),
-    /// Without the runs and work items that do not exist.
+    /// The actions of the runs and work items that exist.
     Actions(Vec<(ActionsOf, Object)>),
     Counters(crate::counters::CounterAnswer),
     Calls(Page<CallKey, WorkListItem>),
-    /// Without the runs that hide that verdict as a blind sample.
+    /// The runs with a failed check, except those that hide the verdict as a blind sample.
     FailedChecks(Vec<RunId>),
 }
 
@@ -197,7 +197,7 @@ pub struct KeyHolder {
     pub run: Option<RunId>,
     /// An earlier home that had an open run when the key left it.
     pub earlier_home: Option<u16>,
-    /// Set once the key has left this shard.
+    /// The key's new home shard, set once the key has left this one.
     pub later_home: Option<u16>,
 }
 
@@ -212,7 +212,7 @@ pub struct RunAccess {
 /// What tells a run from others in a list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Case {
-    /// Identity id.
+    /// The identity id of the run's requester.
     pub started_by: String,
     /// Name and value of the input that names the run.
     pub subject: Option<(String, String)>,
@@ -233,16 +233,15 @@ pub struct FileInfo {
     /// A label, never a path.
     pub name: String,
     pub content_type: String,
-    /// Length of the content.
     pub bytes: u64,
 }
 
 /// A part of a list, in order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page<K, T> {
-    /// There can be fewer rows than the limit even if more follow.
+    /// The page's rows. There can be fewer than the limit even if more follow.
     pub rows: Vec<(K, T)>,
-    /// More rows can follow after this key. `None` at the end of the list.
+    /// The key after which more rows can follow. `None` at the end of the list.
     pub more: Option<K>,
 }
 
@@ -257,9 +256,9 @@ pub struct PageSize {
 /// A row of `get_work`, or of the list of calls.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WorkListItem {
-    /// As the caller sees it.
+    /// The work item, as the caller sees it.
     pub item: Value,
-    /// Its size in a page. Includes a part of the run data that was read for it.
+    /// The item's size in a page. Includes a part of the run data that was read for it.
     pub bytes: u64,
 }
 
@@ -354,7 +353,7 @@ pub enum StuckList {
 /// A row of `list_runs`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunListItem {
-    /// As the caller sees it, but without large inputs.
+    /// The run, as the caller sees it, but without large inputs.
     pub item: Object,
     /// Length of the inputs as compact JSON.
     pub input_bytes: u64,
@@ -408,9 +407,8 @@ pub enum RunState {
     Active = 0,
     /// All open steps wait for a person, a timer or an event.
     Waiting = 1,
-    /// Ended with an outcome.
     Ended = 2,
-    /// Cancelled by an operator.
+    /// An operator has cancelled the run.
     Cancelled = 3,
 }
 

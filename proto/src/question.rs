@@ -80,9 +80,9 @@ pub enum Question {
 pub struct EarlierEffects {
     /// Identifies the present list of actions. An answer holds only for that list.
     pub round: u64,
-    /// At most [`Self::NAMED_MAX`]. Either all are of another cluster, or none is.
+    /// At most [`Self::NAMED_MAX`] effects. Either all are of another cluster, or none is.
     pub effects: Vec<EarlierEffect>,
-    /// The number of further ones.
+    /// The number of effects that are not named.
     pub omitted: usize,
 }
 
@@ -110,7 +110,7 @@ pub enum EarlierEffect {
 impl EarlierEffects {
     pub const NAMED_MAX: usize = 12;
 
-    /// `None` if there are none.
+    /// Keeps the first effects and counts the others. Returns `None` if there are none.
     pub fn new(round: u64, mut effects: Vec<EarlierEffect>) -> Option<Self> {
         let omitted = effects.len().saturating_sub(Self::NAMED_MAX);
         effects.truncate(Self::NAMED_MAX);
@@ -187,7 +187,7 @@ pub enum Breach {
         used: Option<Amount>,
         added: Amount,
         unit: LimitUnit,
-        /// Such as `1d` or `2027-01`.
+        /// The limit's period, such as `1d` or `2027-01`.
         period: String,
         for_each: Vec<String>,
     },
@@ -304,9 +304,9 @@ named_values! {
         Approval = "approval",
         Task = "task",
         UnsureCheck = "unsure_check",
-        /// By an agent or an operator.
+        /// An escalation by an agent or an operator.
         Escalation = "escalation",
-        /// The same at a step that still has actions to make.
+        /// An escalation at a step that still has actions to make.
         EscalatedActions = "escalated_actions",
         UnknownCall = "unknown_call",
         FailedCall = "failed_call",
@@ -370,9 +370,9 @@ pub struct GivenAnswer {
     pub item: Option<u32>,
     pub call: Option<u32>,
     pub note: String,
-    /// It changes nothing until another person gives the same answer.
+    /// Whether the answer changes nothing until another person gives the same one.
     pub needs_second_person: bool,
-    /// Under any of her names.
+    /// Whether the run's requester gave the answer, under any of her names.
     pub is_by_requester: bool,
     /// She has returned a stopped call, but may not let it pass any of its limits.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -385,7 +385,7 @@ pub struct GivenAnswer {
 pub struct Offer {
     pub question: Vec<String>,
     pub answers: Vec<String>,
-    /// Those of `answers` that a second person must give, too.
+    /// The entries of `answers` that a second person must also give.
     pub needs_second_person: Vec<String>,
     /// The other answers that the question takes, each with the reason why this person may not give it.
     pub refused: BTreeMap<String, String>,

@@ -11,9 +11,9 @@ use crate::spelling::without_case;
 /// What a check has found.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Finding {
-    /// In the unit of the tool. A comparison with money has none.
+    /// The compared value, in the unit of the tool. A comparison with money has none.
     pub value: Option<Value>,
-    /// `None` if a value is missing or has another type, or if there are too many.
+    /// Whether the check holds. `None` if a value is missing or has another type, or if there are too many.
     pub holds: Option<bool>,
     /// How many values it sums up.
     pub count: usize,
@@ -130,7 +130,7 @@ impl Reading {
     }
 }
 
-/// There are no exchange rates, so a currency without a bound cannot be judged.
+/// Compares money with the bound of its currency. There are no exchange rates, so a currency without a bound cannot be judged.
 fn compare_money(check: &Check, bounds: &ByCurrency, money: Money, count: usize) -> Finding {
     let bound = bounds.get(&money.currency).map(|amount| Money { amount: *amount, ..money.clone() });
     let number = |money: &Money| Value::Number(money.amount.to_number());
@@ -139,7 +139,7 @@ fn compare_money(check: &Check, bounds: &ByCurrency, money: Money, count: usize)
     Finding { holds, count, money: Some(money), bound, ..Finding::default() }
 }
 
-/// `None` if there are too many.
+/// Returns the values at this pointer in all calls, or `None` if there are too many.
 pub fn values<'a>(pointer: &str, calls: &[&'a Value]) -> Option<Vec<Option<&'a Value>>> {
     let values = calls.iter().flat_map(|arguments| values_at(arguments, pointer));
     Some(values.take(VALUES_MAX + 1).collect::<Vec<_>>()).filter(|values| values.len() <= VALUES_MAX)

@@ -18,10 +18,10 @@ pub struct RecountQuery {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Wanted {
-    /// Only [`RecountPage::number`] and [`RecountPage::stage`].
+    /// Asks for only [`RecountPage::number`] and [`RecountPage::stage`].
     Stage {},
     Uses {},
-    /// For a dry run: the tallies that these rules would give.
+    /// Asks for the tallies that these rules would give, for a dry run.
     Preview {
         rules: Box<ToolRules>,
         after: Option<CallKey>,
@@ -34,7 +34,7 @@ pub struct RecountPage {
     pub number: u64,
     pub stage: Stage,
     pub uses: Vec<EarlierUse>,
-    /// By the name of the limit.
+    /// The tally of each limit, by the limit's name.
     pub tallies: BTreeMap<String, CallTally>,
     /// The last call of the page, if more follow.
     pub more: Option<CallKey>,
@@ -53,9 +53,9 @@ pub enum Stage {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EarlierUse {
-    /// With an amount of zero, the call no longer counts.
+    /// The earlier call. With an amount of zero, it no longer counts.
     pub call: LateUse,
-    /// Set while the call can still turn out not to have happened.
+    /// The hold, set while the call can still turn out not to have happened.
     pub hold: Option<Hold>,
 }
 
@@ -77,8 +77,8 @@ pub struct RecountCommand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RecountStep {
-    /// To the shard of their counters.
+    /// Makes the shard of their counters count these earlier uses.
     Count(Vec<EarlierUse>),
-    /// To the shard of the calls.
+    /// Moves the recount in the shard of the calls to this stage.
     Advance(Stage),
 }

@@ -47,12 +47,10 @@ pub struct Refusal {
 }
 
 impl Refusal {
-    /// A refusal without issues.
     pub fn new(code: Code, message: impl Into<String>) -> Self {
         Self { code, message: message.into(), issues: Vec::new() }
     }
 
-    /// Sets the issues.
     #[must_use]
     pub fn with_issues(mut self, issues: Vec<String>) -> Self {
         self.issues = issues;

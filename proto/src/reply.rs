@@ -16,57 +16,57 @@ use crate::tools::{CallOutcome, Settled};
 pub enum Reply {
     /// The command has no result: installed versions, file chunks, removed outbox rows.
     Done,
-    /// To `start_run`, `submit`, `escalate`, `decide` and `cancel`.
+    /// The reply to `start_run`, `submit`, `escalate`, `decide` and `cancel`.
     Run(RunRevision),
-    /// To `claim`: the run right after the claim, and the claim.
+    /// The reply to `claim`: the run right after the claim, and the claim.
     Claimed { revision: RunRevision, claim: Claim },
-    /// To submitted work that meets the requirements of its step, but needs an evaluation: the run that the evaluator sees.
+    /// The reply to submitted work that meets the requirements of its step, but needs an evaluation: the run that the evaluator sees.
     /// Callers never see it.
     NeedsEvaluation { revision: RunRevision, step: u32 },
-    /// To `renew`: the claim under its new number.
+    /// The reply to `renew`: the claim under its new number.
     Renewed { claim: Claim },
-    /// To `send_event`: the id of the step that took the event, if one did.
+    /// The reply to `send_event`: the id of the step that took the event, if one did.
     EventSent { consumed_by: Option<String> },
-    /// To `upload`.
+    /// The reply to `upload`.
     Uploaded { file: FileId, sha256: [u8; 32], bytes: u64 },
-    /// To a tick: whether more timers are due.
+    /// The reply to a tick: whether more timers are due.
     Ticked { more: bool },
-    /// To a command of the catalog group.
+    /// The reply to a command of the catalog group.
     Catalog(CatalogReply),
-    /// To the coordinator of a call. Callers never see it.
+    /// The reply to the coordinator of a call. Callers never see it.
     Request(RequestReply),
-    /// To an operator who reminds people, for each run.
+    /// The reply to an operator who reminds people, for each run.
     Reminded(Vec<RemindedRun>),
     /// `Claimed` for a step whose lease has ended again and again (LEASE-REPEATED). Since feature level 2.
     ClaimedAgain { revision: RunRevision, claim: Claim, leases_ended: u32 },
-    /// To the node that moves the homes of request ids. Since feature level 2.
+    /// The reply to the node that moves the homes of request ids. Since feature level 2.
     Leaving(LeavingIds),
     /// `Claimed` or `ClaimedAgain` for a step that was given back with a pause. Since feature level 3.
     ClaimedAfterPause { revision: RunRevision, claim: Claim, leases_ended: Option<u32>, pauses: Pauses },
-    /// To a holder that gives its claim back. Since feature level 3.
+    /// The reply to a holder that gives its claim back. Since feature level 3.
     GivenBack { paused_until: Option<Timestamp> },
-    /// To the report of a holder. Since feature level 3.
+    /// The reply to the report of a holder. Since feature level 3.
     Reported,
-    /// To an event by key. Since feature level 3.
+    /// The reply to an event by key. Since feature level 3.
     EventSentTo { run: RunId, consumed_by: Option<String> },
     /// The holder may call the tool, with this idempotency key. Since feature level 4, like the next one.
     CallBegun { number: u32, key: String },
-    /// To the outcome of a call: whether it has given the step to people.
+    /// The reply to the outcome of a call: whether it has given the step to people.
     CallEnded { is_escalated: bool },
-    /// To a write that has found and claimed a step. Since feature level 4.
+    /// The reply to a write that has found and claimed a step. Since feature level 4.
     Taken { submitted: Option<RunRevision>, taken: Box<Taken> },
     /// The holder must not call the tool: the journal row `recorded` has the result of the same call. Since feature level 5, like the
     /// replies below.
     CallRepeated { number: u32, key: String, status: Option<u8>, run: RunId, recorded: u64 },
     /// `CallEnded` with the recorded outcome, which a rule of success may have changed.
     OutcomeRecorded { outcome: CallOutcome, is_escalated: bool },
-    /// To a person who settles or frees a call.
+    /// The reply to a person who settles or frees a call.
     CallSettled(Settled),
     /// The holder must not call the tool: the call is stored as this action, which the run may have made already.
     Proposed { action: u32, is_done: bool },
     /// The holder must not call the tool. Its claim has ended, and the step is paused.
     Waiting { until: Timestamp, reason: String },
-    /// To a reservation that would exceed its limit.
+    /// The reply to a reservation that would exceed its limit.
     CounterFull(crate::limits::Full),
     /// The holder must not call the tool, and its claim has ended (WRITE-PAUSE).
     WritesPaused(crate::pauses::PauseScope),

@@ -55,30 +55,30 @@ pub struct IdHolder {
 /// Coordinates a request id between shards.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RequestCommand {
-    /// To the home shard: reserve the id for a call that `target` executes, unless another call has it.
+    /// Asks the home shard to reserve the id for a call that `target` executes, unless another call has it.
     Reserve { home: u16, target: u16, fingerprint: [u8; 32] },
-    /// To the target shard: did a call take effect with the id? If not, prevent that this attempt ever does.
+    /// Asks the target shard whether a call took effect with the id. If not, prevents this attempt from ever doing so.
     Fence(Attempt),
-    /// To the home shard: free the id if it is reserved for this attempt.
+    /// Asks the home shard to free the id if it is reserved for this attempt.
     Release(Attempt),
 }
 
 /// A shard's reply to the coordinator of a call. Callers never see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RequestReply {
-    /// To `Reserve` and to a write at home: the id is reserved for this call. An earlier try may have chosen another
+    /// The reply to `Reserve` and to a write at home: the id is reserved for this call. An earlier try may have chosen another
     /// target.
     Reserved(Reservation),
-    /// To `Reserve` and to a write at home: the id is reserved for another call.
+    /// The reply to `Reserve` and to a write at home: the id is reserved for another call.
     ReservedByOther(Reservation),
-    /// To `Reserve` and `Fence`: another call took effect here with the id.
+    /// The reply to `Reserve` and `Fence`: another call took effect here with the id.
     Used,
-    /// To `Fence`: the attempt can no longer take effect.
+    /// The reply to `Fence`: the attempt can no longer take effect.
     Fenced,
-    /// To a write: the attempt can no longer take effect, because of a refusal or fence. `last` is the shard's last
+    /// The reply to a write: the attempt can no longer take effect, because of a refusal or fence. `last` is the shard's last
     /// attempt number.
     Stale { last: u64 },
-    /// To `Reserve`, `Release` and a write at home: ask the shard `home` instead, after it has received `holder`. Since feature
+    /// The reply to `Reserve`, `Release` and a write at home: ask the shard `home` instead, after it has received `holder`. Since feature
     /// level 2.
     Moved { home: u16, holder: Option<IdHolder> },
 }

@@ -19,7 +19,7 @@ pub struct Rules {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrganizationRules {
-    /// For processes without a rule.
+    /// The retention time of processes without a rule.
     pub default: Option<Span>,
     pub processes: BTreeMap<String, Option<Span>>,
 }
@@ -33,7 +33,7 @@ impl Rules {
         }
     }
 
-    /// The same for the processes without a rule.
+    /// Returns an organization's retention time for processes without a rule.
     pub fn default_of(&self, org: &str) -> Option<Span> {
         self.organizations.get(org).map_or(self.default, |rules| rules.default)
     }

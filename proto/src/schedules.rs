@@ -43,7 +43,7 @@ pub enum ScheduleCommand {
 }
 
 impl ScheduleId {
-    /// Longer than the request ids of clients, so that nobody can use it up in advance.
+    /// Returns the request id of a scheduled start. It is longer than those of clients, so that nobody can use it up in advance.
     pub fn request_id(&self, time: Timestamp) -> String {
         let id = format!("{REQUEST_PREFIX}{time} {}/{} ", self.process, self.name);
         format!("{id:.<129}")
@@ -60,7 +60,7 @@ pub fn scheduled_time(request: &str) -> Option<Timestamp> {
 pub struct MissedTimes {
     pub first: Timestamp,
     pub last: Timestamp,
-    /// `None`: too many to count.
+    /// The number of missed times, or `None` if there were too many to count.
     pub count: Option<u32>,
 }
 

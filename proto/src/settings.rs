@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// It has no value of a setting, and no secret.
+/// What a node reports about its settings. It has no value of a setting, and no secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettingsReport {
     /// The version and commit of the node. Another build can compute other digests of the same values.

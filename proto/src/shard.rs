@@ -27,7 +27,6 @@ use crate::tools::{CallEntry, Settlement};
 use crate::usage::Capacity;
 use crate::webhooks::{WebhookCommand, WebhookId};
 
-/// A command for a shard group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ShardCommand {
     /// Installs a version before its first run, or its new role map after its roles were mapped anew.
@@ -41,7 +40,7 @@ pub enum ShardCommand {
     StoreChunk {
         file: FileId,
         index: u32,
-        /// Has the same form as without this attribute, but is copied as a whole.
+        /// The attribute keeps the stored form of the bytes, but copies them as a whole.
         #[serde(with = "serde_bytes")]
         bytes: Vec<u8>,
     },
@@ -52,7 +51,7 @@ pub enum ShardCommand {
     /// Deletes runs that ended at least `ended_for` ago, except those with a legal hold. Hides each run at once, and then frees some
     /// of its request ids with each command.
     DeleteRuns { runs: Vec<RunId>, ended_for: Span },
-    /// To a home shard: frees request ids that it reserved for calls of deleted runs.
+    /// Makes a home shard free the request ids that it reserved for calls of deleted runs.
     ReleaseRequests { requests: Vec<ReservedRequest> },
     /// Deletes some of the remaining rows of deleted runs, once their request ids are free in all shards.
     EraseRuns { runs: Vec<RunId> },
@@ -65,7 +64,7 @@ pub enum ShardCommand {
     /// `InstallVersion` for a version whose steps have workflows. Since feature level 2.
     InstallWithWorkflows {
         install: Box<InstallVersion>,
-        /// By step id.
+        /// The version's workflows, by step id.
         workflows: BTreeMap<String, Object>,
         /// The `PROCESS.md`. The catalog has the workflows only in this form, and may need it back after a restore.
         source: String,
@@ -145,7 +144,7 @@ pub struct InstallVersion {
     pub body: String,
 }
 
-/// A write of §4.
+/// A write to a run, as in §4 of the protocol.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Write {
     pub caller: Caller,
@@ -154,7 +153,7 @@ pub struct Write {
     /// SHA-256 over tool, caller and arguments in the NUM-COMPARE form (IDEM-SAME, IDEM-IDENTITY).
     pub fingerprint: [u8; 32],
     pub context: WriteContext,
-    /// For submitted work that a model checks: `None` in the first proposal, which asks for it (profile-check §3).
+    /// The model's answers about submitted work. `None` in the first proposal, which asks for them (profile-check §3).
     pub evaluation: Option<Evaluation>,
     pub action: Action,
 }
@@ -165,7 +164,7 @@ pub struct Write {
 pub struct WriteContext {
     /// How long a claim lasts.
     pub lease: Span,
-    /// `limits.runDataBytes` (CAP-MEASURE).
+    /// Maximum size of a run's data (`limits.runDataBytes`, CAP-MEASURE).
     pub run_data_bytes_max: u64,
     /// How long submitted work can wait for its evaluation. A claim outlasts its lease by at most this time (CHK-LEASE).
     pub check_time: Span,
@@ -198,7 +197,7 @@ pub enum Action {
         process: String,
         version: u32,
         inputs: Object,
-        /// `mode: "test"`.
+        /// Whether the run has `mode: "test"`.
         test: bool,
     },
     Claim {
@@ -210,7 +209,6 @@ pub enum Action {
     },
     Renew {
         token: Token,
-        /// A progress note.
         progress: Option<String>,
         /// Number of the key that signs the new token.
         key: u32,
@@ -234,7 +232,7 @@ pub enum Action {
         run: RunId,
         /// The event's name as sent.
         name: String,
-        /// `None` when omitted (EVENT-DATA).
+        /// The event's data, or `None` if it was omitted (EVENT-DATA).
         data: Option<Object>,
     },
     /// Completes a file after its chunks.
@@ -242,12 +240,9 @@ pub enum Action {
         file: FileId,
         /// A label, never a path.
         file_name: String,
-        /// The MIME type.
         content_type: String,
         sha256: [u8; 32],
-        /// Length of the file.
         bytes: u64,
-        /// Number of chunks.
         chunks: u32,
     },
     /// Sets a legal hold: the run is not deleted until the hold is released.
@@ -304,12 +299,11 @@ pub enum Action {
         /// Uploads that are to be erased with the run. The proposer has checked that the organization has them.
         files: Vec<FileId>,
     },
-    /// An operator ends a claim.
     EndClaim {
         run: RunId,
         /// The step's id as sent.
         step: String,
-        /// Only the claim of this identity.
+        /// If set, only a claim of this identity is affected.
         holder: Option<String>,
         reason: String,
     },
@@ -322,7 +316,7 @@ pub enum Action {
     StartBound(Box<BoundStart>),
     /// `SendEvent` to the run that the proposer has found by its key (RUN-KEY).
     SendEventByKey {
-        /// `None`: no open run has the key. Then only a repeated call succeeds.
+        /// The open run with the key, or `None` if there is none. Then only a repeated call succeeds.
         run: Option<RunId>,
         name: String,
         data: Option<Object>,
@@ -359,7 +353,7 @@ pub enum Action {
         token: Token,
         report: Box<Report>,
         files: Vec<FileId>,
-        /// In millionths of the organization's currency. `None` if the model has no price.
+        /// The cost, in millionths of the organization's currency. `None` if the model has no price.
         cost: Option<u64>,
     },
     /// The proposer has checked the length and the file (RUN-COMMENT).
@@ -408,7 +402,7 @@ pub struct BoundStart {
     pub version: u32,
     pub inputs: Object,
     pub test: bool,
-    /// As [`RunRules::key`](crate::bindings::RunRules::key). The proposer has checked that no earlier home of the key has an open run
+    /// The business key, as in [`RunRules::key`](crate::bindings::RunRules::key). The proposer checked that no earlier home has an open run
     /// with it.
     pub key: Option<String>,
     /// The inputs that are bound as files, as far as the call has them (FILE-INPUT).
@@ -421,7 +415,6 @@ pub struct Token {
     pub run: RunId,
     /// Position of the step in the process.
     pub step: u32,
-    /// The claim's number.
     pub number: u64,
     /// Identity id of the holder (TOKEN-OTHER).
     pub holder: String,
@@ -486,9 +479,9 @@ pub enum Decision {
 /// Submitted work.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Submission {
-    /// `None` when a person omitted it.
+    /// The output, or `None` if a person omitted it.
     pub output: Option<Object>,
-    /// `None` when omitted.
+    /// The evidence, or `None` if it was omitted.
     pub evidence: Option<Vec<Evidence>>,
     pub summary: Option<String>,
     /// The step that the caller chose as the next one.
@@ -510,7 +503,6 @@ pub struct Evidence {
 /// The result of checking a file that a call cites.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FileCheck {
-    /// The evidence is not a file.
     NotAFile,
     /// The organization has no such file.
     Missing,
@@ -535,10 +527,9 @@ pub struct Notification {
     pub process: String,
     /// The step's id.
     pub step: String,
-    /// Groups to notify.
     pub groups: Vec<String>,
     /// People to notify: e-mail addresses, or identity ids of people without one, unless the id looks like an address.
     pub people: Vec<String>,
-    /// Depends on `kind`.
+    /// The details, whose form depends on `kind`.
     pub details: Value,
 }

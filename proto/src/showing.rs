@@ -11,7 +11,7 @@ named_values! {
         Text = "text",
         Code = "code",
         Patch = "patch",
-        /// With a `NewText` in the same object, it is shown as a diff.
+        /// The text before an edit. With a `NewText` in the same object, it is shown as a diff.
         OldText = "old_text",
         NewText = "new_text",
         Html = "html",
@@ -52,7 +52,7 @@ pub enum Part<'a> {
     Pointer(&'a str),
 }
 
-/// `None` unless each brace belongs to a pair around a JSON pointer.
+/// Splits a template into texts and pointers. `None` unless each brace belongs to a pair around a JSON pointer.
 pub fn parts(template: &str) -> Option<Vec<Part<'_>>> {
     let mut pieces = template.split('{');
     let mut parts = vec![Part::Text(pieces.next()?)];

@@ -5,12 +5,12 @@
 /// Stands between two groups of digits in the result of [`grouped`].
 pub const GROUP_SEPARATOR: char = '-';
 
-/// The same for `INV-0042` and `inv 42`, and for `2027-0042` and `20270042`.
+/// Normalizes a text, so that `INV-0042` equals `inv 42`, and `2027-0042` equals `20270042`.
 pub fn joined(text: &str) -> String {
     without_leading_zeros(text.chars().map(folded).filter(|c| !is_ignored(*c)))
 }
 
-/// The same for `2027-0042` and `2027/42`, and for Ü as one or as two code points. Most texts with one group of digits give the same as in
+/// Normalizes a text, so that `2027-0042` equals `2027/42`, as do both forms of Ü. Most texts with one group of digits give the same as in
 /// [`joined`]. No single form can do both: `402` would equal `4-02`, `4-2` and then `42`.
 pub fn grouped(text: &str) -> String {
     let mut plain = String::new();

@@ -53,7 +53,7 @@ pub enum StoreChange {
     },
 }
 
-/// The one spelling of a store's URL.
+/// Returns the canonical spelling of a store's URL.
 pub fn store_key(url: &str) -> String {
     url.trim_end_matches('/').to_owned()
 }

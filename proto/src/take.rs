@@ -11,7 +11,7 @@ use crate::work_key::WorkKey;
 pub struct StepFilter {
     pub processes: BTreeSet<String>,
     pub steps: BTreeSet<String>,
-    /// Only test runs, or only live ones.
+    /// Whether to take only test runs, or only live ones. `None` takes both.
     pub test: Option<bool>,
 }
 
@@ -26,7 +26,7 @@ pub struct OldestStep {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Take {
     pub filter: StepFilter,
-    /// From [`OldestStep::after`].
+    /// The key after which the search starts, from [`OldestStep::after`].
     pub after: Option<WorkKey>,
     /// Number of the key that signs the token.
     pub key: u32,

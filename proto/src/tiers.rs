@@ -36,7 +36,7 @@ impl Tier {
         fields
     }
 
-    /// `None` if it has a part that this release does not know.
+    /// Parses a tier, or returns `None` if it has a part that this release does not know.
     pub fn from_json(approval: &str, fields: &Object, amount: Option<&AmountRule>) -> Option<Self> {
         let mut of_amount = fields.clone();
         let others = of_amount.remove(Self::OR_IF).unwrap_or_else(|| Object::new().into());

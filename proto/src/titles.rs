@@ -12,7 +12,7 @@ pub struct Titles {
     pub process: Option<String>,
     pub steps: BTreeMap<String, String>,
     pub roles: BTreeMap<String, String>,
-    /// By name: for inputs, outputs and the columns of lists alike.
+    /// The titles of fields by name, for inputs, outputs and the columns of lists alike.
     pub fields: BTreeMap<String, String>,
     /// The currency or unit of a number, by the name of its field.
     pub units: BTreeMap<String, String>,

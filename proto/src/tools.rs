@@ -20,9 +20,9 @@ use crate::tiers::Tier;
 /// The sections `tools`, `actions` and `receipts` of the bindings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ToolRules {
-    /// By step id, and then by `SERVER/TOOL`.
+    /// The rule of each tool, by step id and then by `SERVER/TOOL`.
     pub steps: BTreeMap<String, BTreeMap<String, ToolRule>>,
-    /// By step id.
+    /// What each step's receipt requires, by step id.
     pub receipts: BTreeMap<String, Approved>,
 }
 
@@ -42,7 +42,6 @@ impl ToolRules {
         rules.filter_map(|(made_in, tool, rule)| Some(BoundAction { made_in, tool, rule, action: rule.action()? }))
     }
 
-    /// The limits of all actions, each with its name and its rule.
     pub fn limits(&self) -> impl Iterator<Item = (&String, &Limit, &ActionRule)> {
         self.actions()
             .flat_map(|bound| bound.action.limits.iter().map(move |(name, limit)| (name, limit, bound.action)))
@@ -143,7 +142,7 @@ impl Approved {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "StoredToolRule", into = "StoredToolRule")]
 pub struct ToolRule {
-    /// Its values are the bound arguments.
+    /// The approvals that a call needs. Its values are the bound arguments.
     pub approved: Approved,
     /// The arguments that the agent chooses.
     pub free: BTreeSet<String>,
@@ -173,10 +172,10 @@ pub struct EffectRule {
     pub announce: bool,
 }
 
-/// In a rule of success, the path of the result's whole text.
+/// The path of a result's whole text, in a rule of success.
 pub const RESULT_TEXT: &str = "text";
 
-/// Without an [`EffectRule`], these are the bytes of feature level 4.
+/// The stored form of `ToolRule`. Without an [`EffectRule`], its bytes are those of feature level 4.
 #[derive(Serialize, Deserialize)]
 struct StoredToolRule {
     approved: Approved,
@@ -207,18 +206,18 @@ struct AddedToAction {
     ignore_case: BTreeSet<String>,
     final_errors: bool,
     has_own_route: bool,
-    /// By the name of the limit, like the next field.
+    /// Who may allow a call beyond each limit, by the limit's name, like the next field.
     allowed_by: BTreeMap<String, AllowedBy>,
     calendars: BTreeMap<String, Calendar>,
     headline: Option<String>,
     correctable: BTreeSet<String>,
-    /// By the pointer in `show`, like the next field.
+    /// The kind of each value, by its pointer in `show`, like the next field.
     kinds: BTreeMap<String, ValueKind>,
     names: BTreeMap<String, NameSource>,
 }
 
 impl AddedToAction {
-    /// `None` if the rule has none of them.
+    /// Extracts the added fields from a rule, or returns `None` if it has none of them.
     fn of(action: &ActionRule) -> Option<Self> {
         let limits = || action.limits.iter();
         let added = Self {
@@ -300,7 +299,7 @@ impl ToolRule {
         !self.approved.values.is_empty() || !self.free.is_empty()
     }
 
-    /// Such a tool counts as writing, since the shard must check its calls before they are made.
+    /// Whether the rule restricts calls. Such a tool counts as writing, since the shard must check its calls before they are made.
     pub fn has_limits(&self) -> bool {
         self.names_arguments() || self.calls.is_some() || self.effect != EffectRule::default()
     }
@@ -334,7 +333,7 @@ impl ToolRule {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ToolCall {
-    /// `SERVER/TOOL`.
+    /// The tool, as `SERVER/TOOL`.
     pub tool: String,
     pub arguments: Object,
     /// The hash of each other argument: those that are secret, or too large.
@@ -363,23 +362,23 @@ pub struct CallResult {
 /// What the holder of a claim adds to the journal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallEntry {
-    /// Before a call that may write. The shard can refuse it.
+    /// Begins a call that may write. The shard can refuse it.
     Begin(ToolCall),
     /// The calls of a step count from 1.
     End { number: u32, result: CallResult },
-    /// After calls that only read.
+    /// Records finished calls that only read.
     Reads(Vec<(ToolCall, CallResult)>),
     /// `Begin` of an agent that takes a recorded result for an answer. Since feature level 5, like the entries below.
     BeginInTry(ToolCall, Try),
     /// `End` with the exit status, if a program has made the call.
     EndWithStatus { number: u32, result: CallResult, status: Option<u8> },
-    /// Before the holder gets a receipt that comes with no claim and no call.
+    /// Records that the holder gets a receipt that comes with no claim and no call.
     Receipt,
     /// `BeginInTry` with a hash of the tool's input schema, for a call that may become an action.
     BeginWithSchema(ToolCall, Try, String),
     /// Takes back a proposal of the claim, or all.
     Withdraw { action: Option<u32> },
-    /// Before the call of an action. `schema` is the hash of the tool's present input schema.
+    /// Begins the call of an action. `schema` is the hash of the tool's current input schema.
     BeginAction { action: u32, schema: Option<String> },
     /// An entry that may begin a call, with what its proposer has done for it.
     Cleared(Box<CallEntry>, Box<Clearance>),

@@ -35,7 +35,6 @@ pub enum Capacity {
     Free,
     /// The disk of the shard's leader is nearly full. Only the leader sets this.
     LowSpace,
-    /// The organization has reached one of its limits.
     LimitReached(ReachedLimit),
 }
 
@@ -46,7 +45,6 @@ pub struct ReachedLimit {
     pub max: u64,
 }
 
-/// The limits of an organization.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum UsageLimit {
     OpenRuns,
@@ -54,7 +52,7 @@ pub enum UsageLimit {
 }
 
 impl UsageLimit {
-    /// Its name in the settings.
+    /// Returns the limit's name in the settings.
     pub fn name(self) -> &'static str {
         match self {
             Self::OpenRuns => "open_runs",

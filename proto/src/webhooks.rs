@@ -74,9 +74,9 @@ impl WebhookQueue {
 pub struct InboundDelivery {
     pub at: Timestamp,
     pub result: DeliveryResult,
-    /// `None` if the request has no valid signature or id.
+    /// The delivery's id, or `None` if the request has no valid signature or id.
     pub id: Option<String>,
-    /// Only if it was accepted.
+    /// The run, if the delivery was accepted.
     pub run: Option<RunId>,
     /// Why it was not accepted.
     pub reason: Option<String>,

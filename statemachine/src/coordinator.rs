@@ -3,6 +3,10 @@
 //!
 //! A coordinator does no I/O: its caller proposes the commands. If a coordinator is lost, the client repeats the call,
 //! and a new coordinator finds all state in the shards.
+//!
+//! For example, a write to a run in shard 1 has a request id whose home is shard 0. The coordinator first reserves the id in shard 0,
+//! and then proposes the write in shard 1. If another call has reserved the id, the coordinator fences that call in its target shard.
+//! If that call never took effect, it frees the id and starts over.
 
 use quorate_proto::homes::{HomesCommand, MovedId};
 use quorate_proto::shard::{Action, ShardCommand, Write};
@@ -30,18 +34,18 @@ pub struct Coordinator {
 /// The proposal whose outcome the coordinator waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Step {
-    /// To the home shard: reserve the id for this call.
+    /// Ask the home shard to reserve the id for this call.
     Reserve,
-    /// To the target shard: the write itself.
+    /// Propose the write itself in the target shard.
     Write(RequestIdStatus),
     /// Nothing to propose: an evaluator answers questions about the submitted work first.
     Evaluate(RequestIdStatus, RunRevision, u32),
-    /// To the shard for which another call reserved the id: did that call take effect? If not, prevent that it ever
+    /// Ask the shard for which another call reserved the id whether that call took effect. If not, prevent that it ever
     /// does.
     Fence(Reservation),
-    /// The same for an earlier try of this call, for which a business key led to another shard.
+    /// Fence an earlier try of this call, for which a business key led to another shard.
     FenceEarlierTry(Reservation),
-    /// To the home shard: free the id from an attempt that can no longer take effect. Then refuse the call, or start
+    /// Ask the home shard to free the id from an attempt that can no longer take effect. Then refuse the call, or start
     /// over.
     Release(Attempt, Option<Refusal>),
     /// Nothing to propose: an earlier try of this call reserved the id for this shard, or it is the new home of an upload's id.
@@ -59,7 +63,6 @@ pub enum NextAction {
     Evaluate(RunRevision, u32),
     /// Repeat the call with this target shard. An earlier try chose it, and may have taken effect there.
     RetryInShard(u16),
-    /// Return this outcome.
     Done(Outcome),
 }
 
@@ -127,7 +130,6 @@ impl Coordinator {
         self.last_attempt
     }
 
-    /// Handles the outcome of the current proposal.
     pub fn handle_outcome(&mut self, outcome: Outcome) {
         use RequestReply::{Fenced, Moved, Reserved, ReservedByOther, Stale, Used};
         if self.moved.take().is_some() {

@@ -4,7 +4,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::store::{Fatal, Read, Row};
 
-/// Rows to read at once. Some rows have a quarter of a megabyte.
+/// The number of rows to read at once. Some rows have a quarter of a megabyte.
 pub(crate) const ROWS_PER_SCAN: usize = 64;
 
 /// SHA-256 over all rows in key order. The length comes before each key and value.
@@ -43,7 +43,7 @@ impl IncrementalDigest {
     }
 }
 
-/// At most `limit` rows, starting at the key `from`.
+/// Returns at most `limit` rows, starting at the key `from`.
 pub(crate) fn rows_from(store: &dyn Read, from: Vec<u8>, limit: usize) -> Result<Vec<Row>, Fatal> {
     // No key starts with byte 255.
     store.scan(from..vec![255], false, limit)

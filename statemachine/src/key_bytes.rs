@@ -5,7 +5,7 @@ use std::ops::Range;
 use agentprocess::time::Timestamp;
 use quorate_proto::{FileId, RunId, ShardedId};
 
-/// In bytes. Most keys fit.
+/// The initial capacity of a key in bytes. Most keys fit.
 const INITIAL_CAPACITY: usize = 96;
 
 /// A field of a key.

@@ -8,14 +8,13 @@ use sha2::{Digest, Sha256};
 /// Assigns each request id to a shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Layout {
-    /// The number of initial shards.
     pub initial: u16,
     /// The number of shards that are homes. 0: only the initial ones, also for ids that start with a run's id.
     pub shards: u16,
 }
 
 impl Layout {
-    /// With more shards, an id stays or gets an added shard. It never returns to an earlier home.
+    /// Returns a request id's home shard. With more shards, an id stays or moves to an added one, and never returns to an earlier home.
     pub fn home(self, org: &str, request: &str) -> u16 {
         if let Some(shard) = bound_shard(request).filter(|shard| *shard < self.shards) {
             return shard;

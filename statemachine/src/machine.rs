@@ -14,7 +14,7 @@ use crate::store::{Fatal, ShardCache, Store};
 /// Applies entries. Its fields influence no outcome.
 #[derive(Clone, Debug, Default)]
 pub struct Machine {
-    /// A cache.
+    /// The cache of process definitions.
     pub definitions: Arc<Definitions>,
     /// Entries of other levels stop the replica.
     pub levels: FeatureLevels,

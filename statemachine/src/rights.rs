@@ -10,7 +10,7 @@ use quorate_proto::agent_keys::START;
 use quorate_proto::bindings::{Access, Principal, RunRules};
 use quorate_proto::{Caller, CallerKind, Code, Grant, Refusal};
 
-/// In [`Access::agents`], all steps that have no entry of their own.
+/// The key in [`Access::agents`] for all steps that have no entry of their own.
 const OTHER_STEPS: &str = "*";
 
 /// A decision with its reason.
@@ -83,7 +83,7 @@ pub fn reads_everything(caller: &Caller) -> bool {
     is_operator(caller) || caller.has(Grant::Auditor)
 }
 
-/// Any write. An operator who is also an auditor counts as an operator.
+/// Checks that a caller may write at all. An operator who is also an auditor counts as an operator.
 pub fn change(caller: &Caller) -> Result<(), Denied> {
     if !is_operator(caller) && caller.has(Grant::Auditor) { Err(Denied::Auditor) } else { Ok(()) }
 }
@@ -167,7 +167,7 @@ pub fn work(caller: &Caller, process: &str, step: &str, access: &Access) -> Righ
     }
 }
 
-/// For how many steps of a process [`work`] allows a caller, in any possible version.
+/// How many steps of a process [`work`] allows a caller, in any possible version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Steps {
     None,
@@ -317,7 +317,7 @@ impl fmt::Display for Denied {
     }
 }
 
-/// Not for a run that the caller may not read: that is `not_found`.
+/// Converts a denial to a refusal. Do not use it for a run that the caller may not read: that is `not_found`.
 impl From<Denied> for Refusal {
     fn from(denied: Denied) -> Self {
         Self::new(Code::Forbidden, denied.to_string())

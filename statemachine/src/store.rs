@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use agentprocess::time::Timestamp;
 
-/// Key and value.
+/// A row's key and value.
 pub type Row = (Vec<u8>, Vec<u8>);
 
 /// The store failed, or its data is damaged or from another build. The replica stops. This never becomes a refusal.
@@ -28,11 +28,9 @@ impl From<quorate_proto::codec::DecodeError> for Fatal {
 /// Values that a replica remembers from its own writes to a shard, to save reads. `None` means: read the store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ShardCache {
-    /// The shard's clock.
     pub clock: Option<Timestamp>,
     /// No timer of the shard is due before this time.
     pub no_timer_before: Option<Timestamp>,
-    /// The shard's feature level.
     pub feature_level: Option<u32>,
     /// For each key tag, whether it is known to have no rows. An [`Overlay`] does not look for such keys.
     pub empty_tags: Option<[bool; 256]>,
@@ -57,7 +55,7 @@ pub(crate) fn find_empty_tags(store: &mut dyn Store, tags: impl Iterator<Item = 
 pub trait Read {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fatal>;
 
-    /// At most `limit` rows of `range`, in key order or in reverse.
+    /// Returns at most `limit` rows of `range`, in key order or in reverse.
     fn scan(&self, range: Range<Vec<u8>>, reverse: bool, limit: usize) -> Result<Vec<Row>, Fatal>;
 }
 
@@ -71,14 +69,12 @@ pub trait Store: Read {
     }
 }
 
-/// A store in memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemoryStore {
     rows: BTreeMap<Vec<u8>, Vec<u8>>,
 }
 
 impl MemoryStore {
-    /// All rows in key order.
     pub fn rows(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
         self.rows.iter().map(|(k, v)| (k.as_slice(), v.as_slice()))
     }

@@ -39,7 +39,6 @@ impl Position {
 
 #[derive(Serialize, Deserialize)]
 struct Chunk {
-    /// Checksum of the previous chunk.
     previous: [u8; 32],
     #[serde(with = "codec::byte_rows")]
     rows: Vec<Row>,

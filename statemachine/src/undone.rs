@@ -8,18 +8,18 @@ use quorate_proto::released_texts::{self, LOST_KEY};
 use quorate_proto::{RunId, codec};
 use serde::{Deserialize, Serialize};
 
-/// Further items of a kind are only counted.
+/// Maximum number of items of a kind. Further ones are only counted.
 pub const ITEMS_MAX: u64 = 5000;
 
-/// In the order of the list.
+/// The kinds of changes that a restore can undo, in the order of the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum UndoneKind {
-    /// It was applied again.
+    /// A protection, which was applied again.
     Protection,
     LostRun,
     Decision,
     ToolCall,
-    /// It goes to a person.
+    /// A step, which goes to a person.
     Step,
     Message,
     Schedule,
@@ -67,7 +67,7 @@ pub enum Repeat {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UndoneItem {
     pub kind: UndoneKind,
-    /// Empty for an item about the whole cluster, like `process` for one about an organization.
+    /// The organization. Empty for an item about the whole cluster, like `process` for one about an organization.
     pub org: String,
     pub process: String,
     pub run: Option<RunId>,
@@ -95,7 +95,7 @@ impl UndoneItem {
         self.kind == UndoneKind::Protection && released_texts::needs_lost_version(&self.text)
     }
 
-    /// For the audit log, which is never erased.
+    /// Returns the item's text without a business key, for the audit log, which is never erased.
     pub fn text_without_key(&self) -> &str {
         if self.kind == UndoneKind::LostRun { released_texts::without_lost_key(&self.text) } else { &self.text }
     }
@@ -107,7 +107,7 @@ pub struct UndoneList {
     pub counts: BTreeMap<UndoneKind, u64>,
     /// The open runs with steps that no agent gets yet.
     pub waiting_runs: u64,
-    /// That of the restored data.
+    /// The feature level of the restored data.
     pub feature_level: u32,
 }
 

@@ -17,7 +17,7 @@ const MAX_FILES: usize = 100;
 /// Why a try did not complete the step.
 #[derive(Debug)]
 pub enum Failure {
-    /// Another try gets these issues.
+    /// The result has these issues, which another try gets.
     Retry(Vec<String>),
     /// A service is down or busy, so the step waits. `pause` is the time that the service has asked for.
     Temporary { note: String, pause: Option<Duration> },
@@ -177,7 +177,7 @@ pub fn parse_object(text: &str) -> Result<Map<String, Value>, Failure> {
 #[serde(untagged, deny_unknown_fields, rename_all_fields = "camelCase")]
 #[serde(expecting = "expected a path, or an object with the strings name and text")]
 pub enum File {
-    /// In the folder of the try.
+    /// A path in the folder of the try.
     Path(String),
     Text {
         name: String,

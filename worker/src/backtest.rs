@@ -27,7 +27,7 @@ const OUTPUT_BYTES_MAX: u64 = 16 << 20;
 /// A case waits this often for a service, for twice as long each time.
 const WAITS_MAX: u32 = 5;
 const LONGEST_WAIT: Duration = Duration::from_mins(1);
-/// Larger files are taken for programs that nobody edits.
+/// Maximum size of a file that is hashed. Larger ones are taken for programs that nobody edits.
 const HASHED_BYTES_MAX: u64 = 1 << 20;
 
 /// Who does the step.

@@ -13,15 +13,15 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Crashes in a row that are blamed on their steps.
+/// The number of crashes in a row that are blamed on their steps.
 const BLAMED: usize = 2;
 const SHORTEST_PROBE_INTERVAL: Duration = Duration::from_secs(1);
 const LONGEST_PROBE_INTERVAL: Duration = Duration::from_secs(30);
-/// For probes with bad results, since each of them is escalated.
+/// The longest interval of probes with bad results, since each of them is escalated.
 const LONGEST_COSTLY_INTERVAL: Duration = Duration::from_mins(15);
 /// Failures that are further apart are not in a row.
 const FORGOTTEN_AFTER: Duration = Duration::from_hours(1);
-/// Of each set of steps.
+/// Maximum size of each set of steps.
 const STEPS_MAX: usize = 1000;
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,7 +56,7 @@ pub struct Breaker {
     streaks: BTreeMap<Scope, Streak>,
     /// Steps that failed before another of their kind succeeded.
     suspects: BTreeSet<StepKey>,
-    /// For each kind, how many suspects have failed since its last success.
+    /// The number of suspects of each kind that have failed since its last success.
     failed_suspects: BTreeMap<String, usize>,
 }
 
@@ -173,7 +173,7 @@ impl Breaker {
         self.failed_suspects.remove(&step.kind);
     }
 
-    /// Returns whether the step is to blame.
+    /// Records a failure, and returns whether the step is to blame.
     pub fn failed(&mut self, step: &StepKey, fault: Fault, reason: &str, now: Instant) -> bool {
         if self.suspects.remove(step) && !self.is_paused(step) {
             let failed = self.failed_suspects.entry(step.kind.clone()).or_default();
@@ -219,7 +219,7 @@ impl Breaker {
         }
     }
 
-    /// Also ends a pause for which no step is left to probe with.
+    /// Forgets old failures, and ends a pause for which no step is left to probe with.
     pub fn forget_old_failures(&mut self, now: Instant) {
         let is_probing = |streak: &Streak| streak.pause.as_ref().is_some_and(|pause| pause.probe.is_some());
         self.streaks.retain(|_, streak| now - streak.last < FORGOTTEN_AFTER || is_probing(streak));

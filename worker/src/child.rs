@@ -20,7 +20,7 @@ use crate::task::Progress;
 
 const TAIL_LINES: usize = 10;
 const TAIL_LINE_CHARS: usize = 300;
-/// Longer lines are split.
+/// Maximum length of a line of output. Longer ones are split.
 const LINE_BYTES: usize = 64 << 10;
 /// A longer line counts only once it has ended.
 const BAR_BYTES: usize = 4 << 10;
@@ -44,7 +44,7 @@ pub fn find_program(name: &OsStr) -> anyhow::Result<PathBuf> {
     Ok(std::path::absolute(path)?)
 }
 
-/// Further arguments go to the program. With `sandbox`, it can use only its current folder and read those paths.
+/// Builds the command for a supervised program. With `sandbox`, it can use only its current folder and read those paths.
 pub fn command(program: &Path, sandbox: Option<&[PathBuf]>) -> Command {
     // This path also works after an upgrade has replaced the file.
     let mut command = Command::new("/proc/self/exe");
@@ -91,7 +91,7 @@ impl Output {
         if tail.is_empty() { ending } else { format!("{ending}. Its last messages:\n{tail}") }
     }
 
-    /// The same in one line.
+    /// Returns the likely cause of a failure from the output, in one line.
     pub fn cause(&self) -> String {
         // Node.js ends a stack trace with its version, and package managers with the path of their log.
         let error = self.tail.iter().rfind(|line| line.contains("Error") || line.contains("error:"));
@@ -115,7 +115,7 @@ impl Children {
         Self { progress, max_output, tasks }
     }
 
-    /// For the check of an option at start.
+    /// Returns the child processes for checking an option at start.
     pub fn for_check(option: &str) -> Self {
         Self::new(Progress::new(option.to_owned(), ""), 1 << 20)
     }

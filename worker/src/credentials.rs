@@ -16,7 +16,7 @@ use crate::log::{log, shorten};
 
 const TOKEN_VARIABLE: &str = "QUORATE_TOKEN";
 const SECRET_VARIABLE: &str = "QUORATE_CLIENT_SECRET";
-/// No child process gets these.
+/// The environment variables that no child process gets.
 pub const VARIABLES: [&str; 2] = [TOKEN_VARIABLE, SECRET_VARIABLE];
 const DEV_AGENT: &str = "agent-1";
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -32,7 +32,7 @@ pub enum Credentials {
 }
 
 impl Credentials {
-    /// Also returns the MCP URLs.
+    /// Finds the worker's credentials and the MCP URLs.
     pub fn find(args: &Connection, http: &Client) -> anyhow::Result<(Self, Vec<String>)> {
         let is_dev = args.server.is_empty();
         let urls = if is_dev { DevFile::read(&args.data)?.mcp } else { args.server.iter().map(mcp_url).collect() };

@@ -38,7 +38,7 @@ pub struct Delivery<'a> {
     pub journal: &'a Journal<'a>,
     /// The ids by name, type and hash. A later try cites the same upload.
     uploads: HashMap<(String, String, Vec<u8>), String>,
-    /// `None` unless a model does the step.
+    /// The model's usage, or `None` if no model does the step.
     pub usage: Option<Usage>,
     pub script_usage: Usage,
     pub next: Option<NextStep>,

@@ -99,7 +99,7 @@ struct Running {
 struct Dispatcher {
     worker: Arc<Worker>,
     tasks: JoinSet<Result<Report, CallError>>,
-    /// Of steps that were taken, and that the worker no longer wants.
+    /// The running give-backs of steps that were taken, and that the worker no longer wants.
     give_backs: JoinSet<()>,
     running: HashMap<Id, Running>,
     candidates: Vec<ReadyStep>,
@@ -110,7 +110,7 @@ struct Dispatcher {
     forbidden: HashSet<(String, u64, String)>,
     /// With `--once`, the run and id of the steps that have to wait.
     postponed: HashSet<(String, String)>,
-    /// The turn that the dispatcher has waited for.
+    /// The start permit that the dispatcher has waited for.
     turn: Option<Turn>,
     stop: CancellationToken,
 }

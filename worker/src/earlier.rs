@@ -13,7 +13,7 @@ use crate::server::Server;
 use crate::task::{EarlierFile, Progress, Task, records};
 
 const TIMEOUT: Duration = Duration::from_mins(5);
-/// For all files of a claim.
+/// Maximum size of all files of a claim.
 const BYTES_MAX: u64 = 1 << 30;
 
 /// Why a file is not there.
@@ -25,7 +25,7 @@ enum Missing {
 }
 
 struct Cited {
-    /// `None` for an input of the run.
+    /// The step that cites the file, or `None` for an input of the run.
     step: Option<String>,
     id: String,
     url: String,
@@ -102,7 +102,7 @@ async fn open(server: &Server, id: &str, url: &str) -> Result<Response, Missing>
     Err(if may_recover { Missing::ForNow(reason) } else { Missing::ForGood(reason) })
 }
 
-/// Without the URL, which opens the file for anybody.
+/// Describes a failed download without its URL, which opens the file for anybody.
 fn explain(error: reqwest::Error) -> String {
     anyhow::Error::new(error.without_url()).root_cause().to_string()
 }
@@ -123,7 +123,7 @@ async fn save(mut response: Response, id: &str, path: &Path, room: u64) -> Resul
     Ok(EarlierFile { id: id.to_owned(), step: None, name, content_type, bytes, path: path.to_owned() })
 }
 
-/// From `Content-Disposition` (RFC 6266).
+/// Reads the file name from a `Content-Disposition` header (RFC 6266).
 fn file_name(header: &str) -> Option<String> {
     if let Some((_, encoded)) = header.rsplit_once("filename*=").and_then(|(_, value)| value.split_once("''")) {
         let encoded = encoded.split(';').next()?.replace('+', "%2B").replace('&', "%26");

@@ -29,7 +29,7 @@ use uuid::Uuid;
 use crate::transport::HttpError;
 
 pub const RESPONSE_BYTES: usize = 256 << 20;
-/// Starts with the string's quote. It is random, so that no data contain it.
+/// The marker of an exact number. It starts with the string's quote, and is random, so that no data contains it.
 static MARKER: LazyLock<String> = LazyLock::new(|| format!("\"number-{}:", Uuid::new_v4().simple()));
 
 pub fn parse<T: DeserializeOwned>(json: &str) -> serde_json::Result<T> {
@@ -71,7 +71,7 @@ pub fn unmark(json: &str) -> String {
     parts.fold(first.to_owned(), |text, part| text + &part)
 }
 
-/// For an answer of rmcp as a server.
+/// Restores the exact numbers in a response that rmcp sends as a server.
 pub async fn unmark_response(response: axum::response::Response) -> axum::response::Response {
     let (mut head, body) = response.into_parts();
     let unmark = |json: Bytes| unmark(&String::from_utf8_lossy(&json));
@@ -86,7 +86,7 @@ pub async fn unmark_response(response: axum::response::Response) -> axum::respon
     axum::response::Response::from_parts(head, body)
 }
 
-/// With doubles in place of the marked numbers, for code that computes or compares.
+/// Replaces the marked numbers with doubles, for code that computes or compares.
 pub fn rounded(value: &Value) -> Value {
     match value {
         Value::Object(fields) => fields.iter().map(|(name, field)| (name.clone(), rounded(field))).collect(),

@@ -100,7 +100,7 @@ impl<'a> Executor<'a> {
         matches!(self, Self::Model(conversation) if conversation.has_asked_for_tools() || caller.has_proposals())
     }
 
-    /// `None` unless it is a model.
+    /// Returns the model's usage, or `None` if the executor is no model.
     pub fn usage(&self) -> Option<Usage> {
         if let Self::Model(conversation) = self { Some(conversation.usage()) } else { None }
     }

@@ -17,7 +17,7 @@ const ABANDONED_AFTER: Duration = Duration::from_hours(24);
 pub struct WorkDir(PathBuf);
 
 impl WorkDir {
-    /// Always uses a subfolder, so that it never removes the user's files.
+    /// Opens the work folder. It is always a subfolder, so that the worker never removes the user's files.
     pub fn open(parent: Option<&Path>) -> anyhow::Result<Self> {
         let user = rustix::process::geteuid().as_raw();
         let path = parent.map_or_else(std::env::temp_dir, Path::to_owned).join(format!("quorate-worker-{user}"));
@@ -35,7 +35,7 @@ impl WorkDir {
         open().with_context(|| format!("cannot use {} (choose another --work-dir)", path.display()))
     }
 
-    /// The same name gives the same folder, unless a stalled worker still uses it.
+    /// Returns a step's folder. The same name gives the same folder, unless a stalled worker still uses it.
     pub fn step(&self, name: &str) -> io::Result<StepFolder> {
         let name: String = form_urlencoded::byte_serialize(name.as_bytes()).collect();
         // Programs that put the path into a URL or a format string would misread these characters.
@@ -60,7 +60,7 @@ impl StepFolder {
         Ok(Self { path, _lock: lock })
     }
 
-    /// Empty, unless `resume` keeps the files of a killed worker.
+    /// Creates the folder of a try. It is empty, unless `resume` keeps the files of a killed worker.
     pub async fn for_try(&self, number: u32, resume: bool) -> io::Result<PathBuf> {
         let path = self.path.join(format!("try-{number}"));
         if resume { create_private(&path) } else { create_empty(&path).await }.map(|()| path)

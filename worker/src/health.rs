@@ -96,7 +96,7 @@ impl Health {
         self.change(|breaker, _| breaker.succeeded(&key(ready), began));
     }
 
-    /// Returns whether the step is to blame.
+    /// Records a failure, and returns whether the step is to blame.
     pub fn failed(&self, ready: &ReadyStep, fault: Fault, reason: &str) -> bool {
         let reason = shorten(reason.lines().next().unwrap_or_default(), REASON_CHARS);
         self.change(|breaker, now| breaker.failed(&key(ready), fault, &reason, now))

@@ -28,7 +28,7 @@ use crate::worker::Worker;
 const LONGEST_RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
 /// A shorter step needs no subscription to its run. Also the least time between two reads of the run.
 const WATCH_DELAY: Duration = Duration::from_secs(1);
-/// For uploads, and for submissions, which can wait for a check by a model.
+/// Time limit for uploads, and for submissions, which can wait for a check by a model.
 pub const SLOW_CALL_TIMEOUT: Duration = Duration::from_mins(3);
 /// How long the worker tries to deliver a result to a server that does not answer.
 const DELIVERY_TIMEOUT: Duration = Duration::from_hours(1);
@@ -93,7 +93,7 @@ impl RunStates {
         Some((serde_json::from_str(text).ok()?, serde_json::from_str(text).ok()?))
     }
 
-    /// In the answer of `submit`, the agent step that the submission has made ready.
+    /// Returns the agent step that a submission has made ready, from the answer of `submit`.
     ///
     /// `None` while parallel branches are open. A ready step may then be an older one that `get_work` leaves out for a pause.
     pub fn next_step(&self) -> Option<&str> {

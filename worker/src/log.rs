@@ -20,7 +20,7 @@ fn report_dropped(lines: u64) {
     log!("dropped {lines} log lines, because the reader of standard error had stalled");
 }
 
-/// At most `limit` characters, including the ellipsis.
+/// Cuts a text to at most `limit` characters, including the ellipsis.
 pub fn shorten(text: &str, limit: usize) -> String {
     match text.chars().nth(limit) {
         None => text.to_owned(),

@@ -10,7 +10,7 @@ use crate::log::shorten;
 use crate::task::Task;
 use crate::tools::{Caller, Connections, ListedAction};
 
-/// The protocol's limit.
+/// The protocol's limit for the length of a summary.
 const SUMMARY_CHARS: usize = 2000;
 
 /// The first tool of the open actions that is no MCP tool of this worker.

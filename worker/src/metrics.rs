@@ -48,7 +48,7 @@ impl Metrics {
         }
     }
 
-    /// Serves in the background.
+    /// Serves the metrics in the background.
     pub async fn serve(&self, address: SocketAddr, health: Arc<Health>) -> anyhow::Result<()> {
         let mut registry = Registry::with_prefix("quorate_worker");
         registry.register("steps", "Claimed steps by outcome", self.steps.clone());

@@ -16,7 +16,7 @@ pub fn error(text: impl Into<String>) -> CallToolResult {
     CallToolResult::error(vec![ContentBlock::text(text.into())])
 }
 
-/// `reason` is a sentence.
+/// Returns the error for a call that was not made. `reason` is a sentence.
 pub fn not_made(reason: &str) -> CallToolResult {
     error(format!("The call was not made. {reason}"))
 }
@@ -26,7 +26,7 @@ pub fn without_step(reason: &str) -> String {
     reason.replace("Do not make this call. ", "").replace(", or escalate.", ".")
 }
 
-/// For a tool of the protocol, which answers with an envelope.
+/// Returns a `forbidden` envelope, for a tool of the protocol.
 pub fn forbidden(message: &str) -> CallToolResult {
     CallToolResult::structured(json!({ "ok": false, "error": { "code": "forbidden", "message": message } }))
 }

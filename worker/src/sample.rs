@@ -56,7 +56,7 @@ struct Sample {
 struct SampleFile {
     step: Option<String>,
     name: Option<String>,
-    /// Relative to the sample.
+    /// The file's path, relative to the sample.
     path: PathBuf,
 }
 

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use anyhow::ensure;
 use landlock::{ABI, Access, AccessFs, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetStatus, path_beneath_rules};
 
-/// Libraries, name resolution, CAs and time zones. Not /proc, which shows the environment of the worker.
+/// The readable system paths: libraries, name resolution, CAs and time zones. Not /proc, which shows the worker's environment.
 const SYSTEM: [&str; 18] = [
     "/lib",
     "/lib64",

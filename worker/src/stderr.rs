@@ -13,7 +13,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 static QUEUE: Queue = Queue::new();
 
-/// Never waits. `line` ends with a line break. The `report_dropped` of the first call logs how many lines were dropped, once the reader
+/// Queues a `line` with its line break, and never waits. The first call's `report_dropped` logs the dropped lines, once the reader
 /// has caught up.
 pub fn write(line: &[u8], report_dropped: fn(u64)) {
     static START: Once = Once::new();
@@ -25,7 +25,7 @@ pub fn write(line: &[u8], report_dropped: fn(u64)) {
     QUEUE.push(line);
 }
 
-/// Since the start of the process.
+/// Returns the number of log lines dropped since the process started.
 pub fn dropped_lines() -> u64 {
     QUEUE.state().dropped
 }
@@ -43,7 +43,7 @@ pub struct Queue {
 
 #[derive(Default)]
 struct State {
-    /// Whole lines.
+    /// The complete lines that wait to be written.
     waiting: Vec<u8>,
     is_writing: bool,
     dropped: u64,

@@ -30,7 +30,7 @@ const NOTE_CHARS: usize = 4000;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// When the worker stops: the time for a call that is under way, and then the time to give the claim back.
 const LAST_CALL_TIMEOUT: Duration = Duration::from_secs(4);
-/// While a model or its tool is busy, the worker claims no step for the time that it asks for, within these limits.
+/// The shortest time for which the worker claims no step when a busy model or tool asks it to wait.
 const SHORTEST_REST: Duration = Duration::from_secs(1);
 const LONGEST_REST: Duration = Duration::from_mins(1);
 const STOPPED_IN_DELIVERY: &str = "The work is done, but the worker was stopped before it could submit the result.\n\
@@ -184,7 +184,7 @@ struct Step<'a> {
 }
 
 impl Step<'_> {
-    /// `None` if the worker stops first.
+    /// Works on the step until it has an outcome. `None` if the worker stops first.
     async fn settle(&mut self, mut turn: Turn) -> Result<Option<Outcome>, CallError> {
         if self.executor.is_none() {
             let progress = self.lease.progress.latest();

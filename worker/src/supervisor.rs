@@ -21,11 +21,11 @@ use crate::sandbox;
 
 /// Time between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(3);
-/// A process that hangs in the kernel, or belongs to another user, survives SIGKILL.
+/// The time to wait after SIGKILL, which a process survives if it hangs in the kernel or belongs to another user.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long filters may go on after the program has exited.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
-/// Until then, a filter may not have made its pipe its standard input yet.
+/// The time that a filter program gets to make its pipe its standard input.
 const FILTER_START: Duration = Duration::from_secs(1);
 // Exit statuses, as shells report them.
 const CANNOT_START: i32 = 127;
@@ -137,7 +137,7 @@ fn read_pipes(pid: Pid) -> Vec<Pipe> {
     pipes.collect()
 }
 
-/// Some filters close their input before they write their last output.
+/// Whether a process has closed its standard input. Some filters do that before they write their last output.
 fn has_no_input(pid: Pid) -> bool {
     let input = std::fs::symlink_metadata(format!("/proc/{}/fd/0", pid.as_raw_nonzero()));
     input.is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)

@@ -101,7 +101,7 @@ impl TryFrom<RawFields> for Claim {
     }
 }
 
-/// Only the worker needs the recorded definitions of tools. They are long, and another agent may have written them.
+/// Serializes extensions without tool definitions. Only the worker needs those, they are long, and another agent may have written them.
 fn without_definitions<S: Serializer>(extensions: &Value, serializer: S) -> Result<S::Ok, S::Error> {
     let mut extensions = extensions.clone();
     if let Some(Value::Object(actions)) =
@@ -120,7 +120,7 @@ pub struct Task {
     pub ready: ReadyStep,
     #[serde(flatten)]
     pub claim: Claim,
-    /// For outside effects. The same for all tries, claims and workers, until the step completes.
+    /// The idempotency key for outside effects. It is equal for all tries, claims and workers, until the step completes.
     pub key: String,
     /// Starts at 1 for each claim.
     #[serde(rename = "try")]
@@ -133,7 +133,6 @@ pub struct Task {
     /// The private folder of this try.
     #[serde(skip)]
     pub folder: PathBuf,
-    /// The files of earlier steps.
     #[serde(skip)]
     pub files: Vec<EarlierFile>,
 }
@@ -142,9 +141,9 @@ pub struct Task {
 #[derive(Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct EarlierFile {
-    /// As the run's data cites it.
+    /// The file's id, as the run's data cites it.
     pub id: String,
-    /// `None` for an input of the run.
+    /// The step that cites the file, or `None` for an input of the run.
     pub step: Option<String>,
     pub name: String,
     pub content_type: String,
@@ -276,7 +275,7 @@ impl Progress {
         Arc::new(Self { label, latest: shorten(earlier, PROGRESS_CHARS).into(), lines: AtomicUsize::new(0) })
     }
 
-    /// Logs nothing.
+    /// Returns a progress reporter that logs nothing.
     pub fn quiet() -> Arc<Self> {
         Arc::new(Self { label: String::new(), latest: Mutex::default(), lines: AtomicUsize::new(LOGGED_LINES + 1) })
     }
@@ -286,7 +285,7 @@ impl Progress {
         self.set(line);
     }
 
-    /// Without a line in the log.
+    /// Sets the latest progress without writing to the log.
     pub fn set(&self, line: &str) {
         *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = shorten(line, PROGRESS_CHARS);
     }

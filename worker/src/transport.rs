@@ -21,7 +21,7 @@ pub type HttpError = StreamableHttpError<reqwest::Error>;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const LONGEST_RETRY_AFTER: Duration = Duration::from_hours(1);
 
-/// Has no overall time limit, since subscriptions stay open. Callers set their own.
+/// Returns an HTTP client without an overall time limit, since subscriptions stay open. Callers set their own.
 pub fn http(ca_file: Option<&Path>) -> anyhow::Result<Client> {
     http_with(ca_file, |builder| builder.redirect(reqwest::redirect::Policy::none()))
 }

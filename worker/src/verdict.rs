@@ -12,7 +12,7 @@ use crate::worker::Worker;
 
 const SHORTEST_PAUSE: Duration = Duration::from_secs(2);
 const LONGEST_GROWN_PAUSE: Duration = Duration::from_mins(5);
-/// The server's limit.
+/// The server's limit for the length of a pause.
 const LONGEST_PAUSE: Duration = Duration::from_hours(24);
 
 pub enum Verdict {

@@ -25,18 +25,18 @@ use crate::tools::{Holder, Journal, Rules, Toolbox};
 use crate::transport;
 use crate::views::{self, RawFields};
 
-/// Short, so that a wrong token or address is reported soon.
+/// Time limit of the first call. It is short, so that a wrong token or address is reported soon.
 const FIRST_CALL_TIMEOUT: Duration = Duration::from_secs(9);
 pub const DEFAULT_UPLOAD_BYTES: u64 = 10 << 20;
 /// The profile of a server that takes claims back, and reports of their usage (CLAIM-GIVE-BACK).
 const CLAIMS_PROFILE: &str = "quorate-claims-1";
-/// That of a server whose submissions can take the next step (WORK-TAKE).
+/// The profile of a server whose submissions can take the next step (WORK-TAKE).
 const TAKE_PROFILE: &str = "quorate-take-1";
-/// That of a server that answers a repeated call with its recorded result, and knows calls that were not made.
+/// The profile of a server that answers a repeated call with its recorded result, and knows calls that were not made.
 const OUTCOMES_PROFILE: &str = "quorate-outcomes-1";
 /// The server's limit for the processes and for the steps of a take.
 const FILTER_NAMES_MAX: usize = 64;
-/// A cluster gains a profile when its upgrade ends.
+/// The interval of checks for new profiles, which a cluster gains when its upgrade ends.
 const PROFILE_CHECK_INTERVAL: Duration = Duration::from_mins(1);
 
 pub struct Worker {

@@ -53,7 +53,7 @@ fn with_code(text: &str) -> String {
     parts.map(|(n, part)| if n % 2 == 1 { format!("<code>{part}</code>") } else { part.to_owned() }).collect()
 }
 
-/// Also removes control characters, which XML does not allow.
+/// Escapes text for HTML and XML. Removes control characters, which XML does not allow.
 pub(super) fn escape(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {

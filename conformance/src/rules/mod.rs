@@ -56,7 +56,6 @@ pub fn all() -> Vec<Rule> {
     groups.into_iter().flat_map(|rules| rules()).collect()
 }
 
-/// One agent step.
 const AGENT_STEP: &str = process!["id: work, agent: Do the work., next: done", "id: done, finish: finished"];
 
 /// Two agent steps, so that the run goes on after the first.

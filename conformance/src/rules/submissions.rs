@@ -158,7 +158,7 @@ const CHOICES: &str = process![
     "id: done, finish: finished"
 ];
 
-/// Each of these values in the field is refused with an issue that names the field.
+/// Checks that each of these values in the field is refused with an issue that names the field.
 fn refuses(t: &Test, token: &str, field: &str, values: &[Value]) -> Outcome {
     for value in values {
         t.agent.submit(token, json!({"output": {field: value}})).not_accepted(&[&format!("output.{field}")])?;

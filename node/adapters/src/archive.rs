@@ -17,7 +17,7 @@ use crate::object_storage;
 pub struct Archive(pub Arc<dyn ObjectStore>);
 
 impl Archive {
-    /// `url`: as for [`object_storage::open`].
+    /// Opens the archive at a URL that [`object_storage::open`] accepts.
     pub fn open(url: &str) -> anyhow::Result<Self> {
         object_storage::open(url).map(Self)
     }

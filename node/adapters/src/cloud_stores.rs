@@ -17,7 +17,7 @@ use object_store::{Certificate, ClientOptions, ObjectStore, RetryConfig};
 use crate::dns::SystemDns;
 use crate::http_client::install_tls;
 
-/// Later errors are reported, and the caller tries again.
+/// Time limit of the library's retries. Later errors are reported, and the caller tries again.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
 const RETRIES_MAX: usize = 5;
 /// The variable of the AWS SDKs. With `when_required`, they send no checksums, which some S3-compatible stores refuse.
@@ -40,7 +40,7 @@ impl Cloud {
         }
     }
 
-    /// Sends no request yet.
+    /// Opens a bucket. It sends no request yet.
     pub(crate) fn open(self, bucket: String) -> anyhow::Result<Arc<dyn ObjectStore>> {
         install_tls();
         let retry = RetryConfig { max_retries: RETRIES_MAX, retry_timeout: RETRY_TIMEOUT, ..RetryConfig::default() };

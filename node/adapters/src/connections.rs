@@ -82,7 +82,7 @@ impl Connections {
         Some(Connection { activity, connections: Arc::clone(self), client })
     }
 
-    /// For metrics.
+    /// Returns a reader of the metric for open connections.
     pub fn usage(self: &Arc<Self>, limit: &'static str) -> impl Fn() -> Vec<LimitGauge> + Send + Sync + use<> {
         let connections = Arc::clone(self);
         move || vec![LimitGauge { limit, used: connections.table().open as u64, max: connections.max as u64 }]
@@ -107,7 +107,7 @@ impl Table {
         Some(())
     }
 
-    /// Has no effect if the connection was evicted.
+    /// Removes a connection from the table. Has no effect if the connection was evicted.
     fn remove(&mut self, client: IpAddr, activity: &Activity) {
         let Some(all) = self.by_client.get_mut(&client) else { return };
         if all.remove(&activity.key()).is_some() {

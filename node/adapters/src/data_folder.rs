@@ -16,10 +16,8 @@ use crate::engine::leftovers;
 use crate::engine::rocks::Rocks;
 pub use crate::free_space::free_bytes;
 
-/// The store's folder in the data folder.
 pub const STORE: &str = "store";
 
-/// A store that is being deleted.
 const DELETED_STORE: &str = "store.deleted";
 
 /// The folder of [`Store::Restoring`].

@@ -14,7 +14,7 @@ use futures_util::future::Shared;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-/// Limits the threads and the remembered answers. The URLs of webhooks can have any number of names.
+/// Maximum number of host names, which limits threads and cached answers. The URLs of webhooks can have any number of names.
 const NAMES_MAX: usize = 512;
 /// How long [`Resolver::lookup_or_last`] waits if it has an earlier answer.
 const PATIENCE: Duration = Duration::from_millis(200);
@@ -58,7 +58,7 @@ impl Resolver {
         self.start(host)?.await.unwrap_or_else(|_| Err("the lookup has panicked".to_owned()))
     }
 
-    /// The same, but uses the last answer while DNS is slow or down. The caller must notice if another machine has that address by now.
+    /// Resolves a host, but uses the last answer while DNS is slow or down. The caller must notice if another machine has that address now.
     pub(crate) async fn lookup_or_last(&self, host: &str) -> Answer {
         let last_answer = || self.names().get(host).and_then(|name| name.last_answer.clone());
         if last_answer().is_some()
@@ -109,7 +109,7 @@ impl Resolver {
     }
 }
 
-/// [`SYSTEM`] for HTTP clients.
+/// The resolver [`SYSTEM`] in the form that HTTP clients need.
 #[derive(Debug)]
 pub(crate) struct SystemDns;
 

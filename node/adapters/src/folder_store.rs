@@ -21,7 +21,7 @@ use object_store::{
 };
 use tokio::sync::Semaphore;
 
-/// For each folder. The runtime has 512 blocking threads.
+/// Maximum number of blocking threads for each folder. The runtime has 512.
 const THREADS_MAX: usize = 32;
 /// How many objects a list reads with one permit.
 const LIST_CHUNK: usize = 1024;
@@ -98,7 +98,7 @@ impl FolderStore {
         stream::once(chunks).try_flatten().map_ok(stream::iter).try_flatten().boxed()
     }
 
-    /// Also returns the rest of the list. `None` at its end.
+    /// Returns the next chunk of a listing and the rest of it, or `None` at its end.
     async fn next_chunk(self, mut objects: Objects) -> Result<Option<(Vec<Result<ObjectMeta>>, Objects)>> {
         self.run(|_| async move {
             let chunk: Vec<_> = objects.by_ref().take(LIST_CHUNK).collect().await;

@@ -25,7 +25,7 @@ pub fn client(timeout: Duration) -> Result<Client, reqwest::Error> {
     build(|| builder(timeout))
 }
 
-/// The same, but trusts only the authorities of these PEM certificates.
+/// Returns an HTTP client that trusts only the CAs in these PEM certificates.
 pub fn client_trusting(certificates: &[u8], timeout: Duration) -> anyhow::Result<Client> {
     Ok(builder(timeout).tls_certs_only(authorities(certificates)?).build()?)
 }
@@ -55,7 +55,7 @@ fn authorities(certificates: &[u8]) -> anyhow::Result<Vec<Certificate>> {
     Ok(authorities)
 }
 
-/// On a system without certificates of authorities, such as a small container, the client can use plain HTTP only.
+/// Builds the client. On a system without CA certificates, such as a small container, it can use plain HTTP only.
 fn build(builder: impl Fn() -> ClientBuilder) -> Result<Client, reqwest::Error> {
     builder().build().or_else(|_| builder().tls_certs_only([]).build())
 }

@@ -45,7 +45,7 @@ pub async fn open_at_start(url: &str) -> anyhow::Result<Arc<dyn ObjectStore>> {
     Ok(store)
 }
 
-/// Where a URL leads.
+/// The kind of object store that a URL names.
 #[derive(Debug, PartialEq, Eq)]
 enum Location {
     Folder(PathBuf),

@@ -10,7 +10,7 @@ use quorate_env::other_cluster::{AskCluster, CLUSTER_ID_PATH, Presence};
 use crate::http_client::{client, root_cause, uses_proxy};
 
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// A UUID and the end of its line.
+/// The length of the answer: a UUID and a line feed.
 const ANSWER_BYTES: u64 = 37;
 
 pub fn asker() -> AskCluster {

@@ -73,7 +73,7 @@ impl StatefulSet {
         })
     }
 
-    /// `None`: the set was deleted.
+    /// Reads the `StatefulSet` from Kubernetes. Returns `None` if it was deleted.
     async fn read(&self) -> anyhow::Result<Option<Object>> {
         let read = async |name: &str| {
             let file = self.service_account_dir.join(name);

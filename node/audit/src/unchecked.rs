@@ -13,7 +13,7 @@ use serde_json::json;
 #[derive(Default)]
 pub struct Unchecked(BTreeMap<Subject, usize>);
 
-/// In the order of the last line.
+/// The subjects of the report's last line, "Not checked", in their order there.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Subject {

@@ -21,9 +21,9 @@ pub trait NotificationSender: Send + Sync {
 #[derive(Default)]
 pub struct Credentials {
     pub secret: String,
-    /// Signs too, during a rotation.
+    /// A second secret that also signs, during a rotation.
     pub second_secret: Option<String>,
-    /// Names and values.
+    /// The names and values of extra HTTP headers.
     pub headers: Vec<(String, String)>,
 }
 
@@ -68,7 +68,7 @@ pub struct Letter {
 pub struct Item {
     /// Names the act, the run and the requester: `Approve: Payment “Acme” from Mira Lee (mira@example.com)`.
     pub title: String,
-    /// Such as `Approve: Pay the supplier`.
+    /// The request to the person, such as `Approve: Pay the supplier`.
     pub ask: String,
     pub process: String,
     pub run: String,
@@ -85,11 +85,11 @@ pub struct Item {
     pub notes: Vec<String>,
     /// What happens after each decision.
     pub then: Vec<String>,
-    /// Set for an approval that allows tool calls.
+    /// The tool calls that approving allows, if any.
     pub allows: Option<Allows>,
 }
 
-/// What approving does.
+/// The tool calls that approving a work item allows.
 pub struct Allows {
     /// One line, which says that it is not all.
     pub summary: String,
@@ -98,7 +98,7 @@ pub struct Allows {
 }
 
 impl Item {
-    /// For a message with one line for each item. The question can quote other amounts than those that approving pays.
+    /// Returns the item's text for a message with one line per item. The question can quote other amounts than those that approving pays.
     pub fn short_ask(&self) -> &str {
         self.allows.as_ref().map_or(&self.ask, |allows| &allows.summary)
     }
@@ -114,7 +114,7 @@ pub enum WebhookError {
 }
 
 impl WebhookError {
-    /// See [`Rejection::for_log`].
+    /// Returns the error in the form for the log. See [`Rejection::for_log`].
     #[must_use]
     pub fn for_log(self) -> Self {
         if let Self::Refused(rejection) = self { Self::Refused(rejection.for_log()) } else { self }
@@ -149,13 +149,13 @@ pub enum DeliveryError {
     /// The channel will never accept this message, for example because it is archived.
     #[error("{0}")]
     Permanent(WebhookError),
-    /// Other e-mails would fail, too.
+    /// The mail server is unavailable, so other e-mails would fail, too.
     #[error("{0}")]
     ServerUnavailable(String),
 }
 
 impl DeliveryError {
-    /// See [`Rejection::for_log`].
+    /// Returns the error in the form for the log. See [`Rejection::for_log`].
     #[must_use]
     pub fn for_log(self) -> Self {
         match self {
@@ -173,7 +173,7 @@ impl DeliveryError {
         matches!(self, Self::ServerUnavailable(_))
     }
 
-    /// See [`WebhookError::retry_after`].
+    /// Returns how long the receiver asks to wait. See [`WebhookError::retry_after`].
     pub fn retry_after(&self) -> Duration {
         if let Self::Channel(error) = self { error.retry_after() } else { Duration::ZERO }
     }

@@ -16,7 +16,7 @@ pub struct FairSemaphore {
 
 #[derive(Default)]
 struct Shares {
-    /// Those in use, and some that were.
+    /// The semaphore of each owner that uses permits now, and of some that did.
     by_owner: BTreeMap<Owner, Arc<Semaphore>>,
     size_after_cleaning: usize,
 }
@@ -55,7 +55,7 @@ impl FairSemaphore {
         Some(FairPermits { _permits: [acquire(member)?, acquire(organization)?, acquire(all)?] })
     }
 
-    /// For metrics: how many permits are in use.
+    /// Returns a reader of the metric for permits in use.
     pub fn usage(&self, limit: &'static str) -> impl Fn() -> LimitGauge + Send + Sync + use<> {
         let (all, max) = (Arc::clone(&self.all), u64::from(self.permits));
         move || LimitGauge { limit, used: max.saturating_sub(all.available_permits() as u64), max }

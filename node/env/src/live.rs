@@ -14,7 +14,6 @@ impl<T: ?Sized> Clone for Live<T> {
 }
 
 impl<T: Send + Sync + 'static> Live<T> {
-    /// A value that never changes.
     pub fn fixed(value: T) -> Self {
         let value = Arc::new(value);
         Self(Arc::new(move || Arc::clone(&value)))

@@ -19,7 +19,6 @@ pub trait MetricsRegistry: Send + Sync {
     fn count_limit_refusal(&self, limit: &'static str);
 }
 
-/// Encodes a gauge with one value for each value of a label.
 pub fn encode_gauges(
     encoder: &mut DescriptorEncoder,
     name: &str,

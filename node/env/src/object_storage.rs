@@ -12,13 +12,13 @@ use quorate_proto::{FileId, Refusal, RunId};
 /// Opens the store with this URL, within a deadline.
 pub type OpenStore = Arc<dyn Fn(String) -> BoxFuture<'static, anyhow::Result<Arc<dyn ObjectStore>>> + Send + Sync>;
 
-/// For one object, with all retries.
+/// Time limit for one object, with all retries.
 const OBJECT_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// For a small object that a call waits for. The library's quick retries end before this, so the caller gets the store's own error.
+/// Time limit for a small object that a call waits for. The library's quick retries end earlier, so the caller gets the store's error.
 const SMALL_OBJECT_TIMEOUT: Duration = Duration::from_secs(7);
 
-/// For a list, with all of its pages.
+/// Time limit for a list, with all of its pages.
 const LIST_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Limits a call about one object as a whole. The library limits only single requests, and nothing in a mounted folder.
@@ -26,17 +26,17 @@ pub async fn in_time<T>(call: impl Future<Output = Result<T, Error>>) -> Result<
     within(OBJECT_TIMEOUT, call).await
 }
 
-/// The same for a list of objects.
+/// Runs a listing of objects within its time limit.
 pub async fn listed_in_time<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     within(LIST_TIMEOUT, call).await
 }
 
-/// The same for a small object that a call waits for.
+/// Runs a request for a small object within the short time limit, since a call waits for it.
 pub async fn promptly<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     within(SMALL_OBJECT_TIMEOUT, call).await
 }
 
-/// `None` only if the store says that it has no such object.
+/// Reads a small object. Returns `None` only if the store says that it has no such object.
 pub async fn read_small(store: &dyn ObjectStore, path: &Path) -> Result<Option<Vec<u8>>, Error> {
     match promptly(async { store.get(path).await?.bytes().await }).await {
         Err(Error::NotFound { .. }) => Ok(None),
@@ -62,7 +62,7 @@ async fn within<T>(limit: Duration, call: impl Future<Output = Result<T, Error>>
     tokio::time::timeout(limit, call).await.map_err(silent)?
 }
 
-/// A part of a file in the store of uploads.
+/// The size of one part of a file in the store of uploads.
 pub const STORED_PART_BYTES: u64 = 1 << 20;
 
 /// Some bytes of a file, and whether there are more.
@@ -71,7 +71,7 @@ pub type StoredPart = (Vec<u8>, bool);
 pub trait UploadStore: Send + Sync {
     /// Replaces the bytes that an earlier try of the same upload has stored.
     fn put(&self, file: FileId, bytes: Vec<u8>) -> BoxFuture<'_, Result<(), String>>;
-    /// At most 1 MiB from `start` on. `None`: it has no such file.
+    /// Reads at most 1 MiB of a file from `start` on. Returns `None` if the store has no such file.
     fn read(&self, file: FileId, start: u64) -> BoxFuture<'_, Result<Option<StoredPart>, String>>;
     /// Succeeds if there is no such file.
     fn delete(&self, file: FileId) -> BoxFuture<'_, Result<(), String>>;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
-/// Below `public_url`. It needs no token.
+/// The path below `public_url` that tells the cluster's id. It needs no token.
 pub const CLUSTER_ID_PATH: &str = "/cluster-id";
 
 /// Takes a `public_url`, and returns within a few seconds.
@@ -16,6 +16,6 @@ pub enum Presence {
     Cluster(String),
     /// The machine has refused the connection.
     Nobody,
-    /// With the error. A time-out or the answer of a proxy proves nothing.
+    /// The check failed with this error. A time-out or the answer of a proxy proves nothing.
     Unknown(String),
 }

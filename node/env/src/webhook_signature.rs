@@ -22,7 +22,7 @@ pub fn standard_keys(secret: &[u8]) -> Vec<Vec<u8>> {
     base64(secret.strip_prefix(PREFIX).unwrap_or(secret)).into_iter().chain([secret.to_vec()]).collect()
 }
 
-/// `None` unless the secret has the form `whsec_BASE64`, with or without padding.
+/// Decodes a secret of the form `whsec_BASE64`, with or without padding. Returns `None` for other secrets.
 pub fn standard_key(secret: &[u8]) -> Option<Vec<u8>> {
     secret.strip_prefix(PREFIX).and_then(base64)
 }

@@ -16,7 +16,7 @@ const PUBLIC_URLS: [&str; 5] = ["public_url", "issuer", "audience", "jwks_url", 
 
 #[derive(Clone, Default)]
 pub struct Diagnostics {
-    /// Without secrets.
+    /// The node's settings, without secrets.
     settings: Value,
     log: RecentLog,
 }
@@ -70,7 +70,7 @@ struct Lines {
 }
 
 impl RecentLog {
-    /// The oldest line first.
+    /// Returns the recent log lines, oldest first.
     pub fn lines(&self) -> Vec<String> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).lines.iter().cloned().collect()
     }

@@ -47,7 +47,7 @@ pub fn csv(calls: &CallPage) -> String {
     text
 }
 
-/// In alphabetical order.
+/// Returns the most frequent argument names, in alphabetical order.
 fn frequent_names(arguments: &[Object]) -> Vec<&str> {
     let mut counts = BTreeMap::<_, usize>::new();
     for (name, _) in arguments.iter().flat_map(Object::iter) {

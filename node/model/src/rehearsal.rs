@@ -184,7 +184,7 @@ pub struct TurnRoute {
 }
 
 impl ProposedCall {
-    /// Says what [`Self::read_typed`] takes.
+    /// The help text that says what [`Self::read_typed`] accepts.
     pub const HELP: &str = "the arguments as JSON, a list for several calls, or nothing";
 
     /// An error is an issue of the text.

@@ -55,7 +55,7 @@ pub fn after(process: &Process, titles: &Titles, step: StepIndex, decision: &str
     }
 }
 
-/// The same as far as a work item tells it, by the id and kind of its step. The tools do not show a process to their clients.
+/// Describes what follows a decision, from only the id and kind of its step, since the tools do not show a process to their clients.
 /// `next` is the chosen route.
 pub fn after_without_process(step: &str, kind: &str, decision: &str, next: Option<&str>) -> Consequence {
     match (decision, next) {
@@ -132,7 +132,7 @@ fn field(path: &DataPath) -> &str {
     }
 }
 
-/// Such as “a, b and c”.
+/// Joins names into a list, such as “a, b and c”.
 pub fn list(names: &[String]) -> String {
     match names {
         [] => String::new(),
@@ -149,7 +149,7 @@ pub fn exactly(span: Span) -> String {
     quantity(span.0 / length, name)
 }
 
-/// Such as “1 hour” and “3 hours”.
+/// Formats a count with its unit, such as “1 hour” or “3 hours”.
 pub fn quantity(count: u64, unit: &str) -> String {
     format!("{count} {unit}{}", if count == 1 { "" } else { "s" })
 }

@@ -20,7 +20,7 @@ pub enum BlockReason {
     StoreWaived,
 }
 
-/// Each includes the ones before it.
+/// The kinds of work that a blocker stops. Each includes the ones before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Waiting {
     Nothing,
@@ -65,7 +65,7 @@ impl BlockReason {
         Self::StoreWaived,
     ];
 
-    /// Its name in metrics and in JSON.
+    /// Returns the reason's name in metrics and in JSON.
     pub fn name(self) -> &'static str {
         match self {
             Self::Replaced => "replaced",
@@ -113,7 +113,7 @@ impl BlockReason {
         }
     }
 
-    /// For people in all organizations.
+    /// Explains what waits and why, in words that people of any organization may see.
     pub fn sentence(self) -> String {
         format!("{}, because {}.", self.waiting().text(), self.cause())
     }
@@ -141,7 +141,7 @@ impl Blocker {
         Self { reason, store: Some(url.to_owned()), error }
     }
 
-    /// What to do. The [command](Self::command) completes the last sentence.
+    /// Returns advice for operators. The [command](Self::command) completes its last sentence.
     pub fn advice(&self) -> &'static str {
         match self.reason {
             BlockReason::Replaced => "Stop this cluster. If the takeover was a mistake",
@@ -172,7 +172,7 @@ impl Blocker {
     }
 }
 
-/// For operators.
+/// Describes the blocker for operators.
 impl fmt::Display for Blocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let cause = self.reason.cause();

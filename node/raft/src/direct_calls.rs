@@ -33,7 +33,6 @@ impl TestNetwork {
         Options { node, transport: Arc::new(self.transport_of(node)), ..options }
     }
 
-    /// Starts and connects a node.
     pub async fn start(&self, options: Options) -> Arc<RaftGroups> {
         let groups = RaftGroups::start(options).await.unwrap();
         self.connect(&groups);

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::blocker::Authority;
 
-/// For implementations of [`Groups`].
+/// Re-exported for implementations of [`Groups`].
 pub use async_trait::async_trait;
 
 /// The group did not answer in time. A proposed command may still take effect: the client repeats the call with the
@@ -25,7 +25,6 @@ pub use async_trait::async_trait;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unavailable(pub String);
 
-/// The number of shards in the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shards {
     /// The number of initial shards. It never changes.
@@ -79,7 +78,7 @@ impl Read for GroupState {
 pub struct Changes {
     /// The last log entry with a change.
     pub index: u64,
-    /// `None`: anything may have changed.
+    /// The topics that changed, or `None` if anything may have changed.
     pub topics: Option<BTreeSet<Topic>>,
 }
 
@@ -166,7 +165,7 @@ pub trait Groups: Send + Sync + 'static {
         Err(NoAnswer { why: format!("node {node} cannot be reached"), late: None })
     }
 
-    /// The same for a request that changes nothing.
+    /// Sends a request that changes nothing to a node.
     async fn ask(&self, node: u64, group: GroupId, request: Vec<u8>) -> Result<Vec<u8>, Unavailable> {
         self.send(node, group, request).await.map_err(|e| Unavailable(e.why))
     }
@@ -175,7 +174,7 @@ pub trait Groups: Send + Sync + 'static {
 /// Why a request to another node has no response.
 pub struct NoAnswer {
     pub why: String,
-    /// `None` if the node does not execute the request.
+    /// The answer that may still arrive. `None` if the node does not execute the request.
     pub late: Option<LateAnswer>,
 }
 

@@ -22,7 +22,7 @@ struct State {
     stores: BTreeMap<GroupId, Arc<MemoryStore>>,
     /// The first fatal error. After it all calls fail, as on a stopped replica.
     stopped: Option<Fatal>,
-    /// `None`: the newest.
+    /// The feature level, or `None` for the newest.
     feature_level: Option<u32>,
 }
 
@@ -42,7 +42,6 @@ impl MemoryGroups {
         self.lock().stores.insert(group, Arc::new(store));
     }
 
-    /// For tests of an upgrade.
     pub fn set_feature_level(&self, level: u32) {
         self.lock().feature_level = Some(level);
     }

@@ -29,12 +29,12 @@ const RETRY_MAX: Duration = Duration::from_secs(10);
 const RESTART: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(4));
 /// This many panics without a successful round in between end the node. That takes about half a minute.
 const PANICS_MAX: u32 = 10;
-/// Shorter failures are normal, for example during an election.
+/// A job's failure is logged after this time. Shorter ones are normal, for example during an election.
 const LOG_AFTER: Duration = Duration::from_secs(3);
 const PROBLEM_AFTER: Duration = Duration::from_mins(5);
-/// For [`Job::round_limit`].
+/// The default of [`Job::round_limit`].
 pub const ROUND_LIMIT: Duration = Duration::from_mins(10);
-/// For a job whose round may copy much data.
+/// The time limit of a round that may copy much data.
 pub const LONG_ROUND_LIMIT: Duration = Duration::from_hours(1);
 /// How long the status names a panic.
 const PANIC_SHOWN_FOR: Duration = Duration::from_mins(15);
@@ -42,13 +42,13 @@ const PANIC_SHOWN_FOR: Duration = Duration::from_mins(15);
 /// Where a job runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Scope {
-    /// Once on each node.
+    /// The job runs once on each node.
     Node,
-    /// On the node that leads the catalog.
+    /// The job runs on the node that leads the catalog.
     LedCatalog,
-    /// On each node, once for each shard.
+    /// The job runs on each node, once for each shard.
     AllShards,
-    /// Once for each shard that this node leads.
+    /// The job runs once for each shard that this node leads.
     LedShards,
 }
 
@@ -56,7 +56,7 @@ pub enum Scope {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
     Now,
-    /// After [`Job::wait`].
+    /// The next round starts after [`Job::wait`].
     Later,
 }
 
@@ -67,7 +67,7 @@ impl Next {
 }
 
 pub trait Job: Send {
-    /// Metrics use it, so it never changes.
+    /// The job's name. Metrics use it, so it never changes.
     const NAME: &'static str;
     const SCOPE: Scope;
     /// The job waits until the cluster has this feature level.
@@ -76,7 +76,7 @@ pub trait Job: Send {
     const WAITS_FOR_RELEASE: bool = false;
     const INTERVAL: Duration;
 
-    /// It can be dropped at any `await`.
+    /// Runs one round of the job. The future can be dropped at any `await`.
     fn round(&mut self) -> impl Future<Output = Result<Next, String>> + Send;
 
     /// A round that takes longer hangs. It is dropped, and the job counts as failing since the round began.
@@ -90,7 +90,7 @@ pub trait Job: Send {
     }
 }
 
-/// For a job whose scope is shards.
+/// Returns the shard's number, for a job whose scope is shards.
 pub fn shard_number(shard: GroupId) -> u16 {
     let GroupId::Shard(number) = shard else { unreachable!("the catalog is no shard") };
     number
@@ -105,7 +105,7 @@ pub struct Runner {
 
 #[derive(Default)]
 struct Status {
-    /// In seconds since 1970.
+    /// The time of the last successful round, in seconds since 1970.
     last_success: Option<i64>,
     /// For each group whose last round has failed: since when its rounds fail.
     failing: BTreeMap<GroupId, Instant>,
@@ -145,7 +145,7 @@ impl Runner {
         }
     }
 
-    /// In words for operators. Errors can contain the data of runs, so only the log has them.
+    /// Describes the failing jobs for operators. Errors can contain the data of runs, so only the log has them.
     pub fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         for (name, status) in self.statuses().iter() {

@@ -16,9 +16,9 @@ pub const NOTIFICATIONS: &str = "notifications";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Standing {
-    /// After a restore or a recovery, until the release.
+    /// Whether the cluster is held: after a restore or a recovery, until the release.
     is_held: bool,
-    /// Only for a copy: where it may send.
+    /// Where the cluster may send, if it is a copy.
     pub copy: Option<BTreeSet<String>>,
     authority: Option<Arc<Authority>>,
 }

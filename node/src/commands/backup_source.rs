@@ -38,7 +38,7 @@ pub(super) struct Source {
 /// The backup of a cluster.
 pub(super) struct FoundCluster {
     storage: Storage,
-    /// Empty if it is not complete yet, or has another key.
+    /// The progress of each group. Empty if the backup is not complete yet, or has another key.
     progress: Vec<GroupProgress>,
     /// Since when the store really has bases. The progress only says what the nodes have stored.
     restorable_since: Option<Timestamp>,
@@ -121,7 +121,7 @@ impl Source {
         Ok(())
     }
 
-    /// Never guesses: the latest cluster can be an empty start or an earlier restore, whose backup looks as good as the right one.
+    /// Opens a backup, but never guesses: the latest cluster can be an empty start or an earlier restore, whose backup looks as good.
     /// A drill `takes_owner`, since it tests the cluster that is in service.
     pub(super) async fn open(&self, config: &Config, takes_owner: bool) -> anyhow::Result<Storage> {
         let found = self.clusters(config).await?;

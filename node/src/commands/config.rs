@@ -66,7 +66,7 @@ impl File {
         take_config(&mut loaded)
     }
 
-    /// Only the settings of authentication, even if others have errors.
+    /// Reads only the settings of authentication, even if others have errors.
     pub(super) fn read_auth(&self) -> anyhow::Result<AuthConfig> {
         let loaded = config::Config::load(self.config.as_deref(), &variables());
         loaded.auth.ok_or_else(|| {

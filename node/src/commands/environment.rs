@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::config::ConfigError;
 
-/// Those that are UTF-8.
+/// Returns the environment variables that are valid UTF-8.
 pub(super) fn variables() -> BTreeMap<String, String> {
     let all = std::env::vars_os();
     all.filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?))).collect()

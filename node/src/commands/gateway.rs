@@ -18,7 +18,7 @@ use crate::server::{log, signal};
 
 const DURATION_MAX: Duration = Duration::from_hours(24);
 
-/// Without a subcommand, it serves. The derive macro of clap cannot make nested, required options depend on that.
+/// The `gateway` command, which serves unless it has a subcommand. clap's derive macro cannot make nested, required options depend on that.
 pub(super) enum GatewayCommand {
     Serve(Box<Serve>),
     Prepare(Box<Prepare>),

@@ -38,7 +38,7 @@ pub(super) struct Reload {
 }
 
 impl Reload {
-    /// Also returns the settings for the server. `settings` is the content of the file.
+    /// Returns the reloader and the live settings for the server. `settings` is the content of the file.
     pub(super) fn new(
         file: File,
         config: &Config,
@@ -60,7 +60,7 @@ impl Reload {
         Ok((Self { applied: reload.digest(), ..reload }, Live::watch(receiver)))
     }
 
-    /// While a file hangs, the last settings stay in use.
+    /// Reloads the settings on SIGHUP and when files change. While a file hangs, the last settings stay in use.
     pub(super) async fn run(mut self) {
         loop {
             let is_asked = tokio::select! {
@@ -149,7 +149,7 @@ fn files(config: &Config) -> Vec<PathBuf> {
         .collect()
 }
 
-/// `started`: the settings at start.
+/// Builds the live settings from a new configuration. `started` has the settings at start.
 fn live_settings(started: &Config, config: &Config, previous: Option<&LiveSettings>) -> anyhow::Result<LiveSettings> {
     let secret = config.notifications.secret_env.as_ref();
     let secret = secret.map(|name| std::env::var(name).with_context(|| format!("notifications.secret_env: {name}")));

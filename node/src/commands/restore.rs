@@ -15,7 +15,7 @@ use quorate_service::standing::{CHAT, MAIL, NOTIFICATIONS};
 
 use super::backup_source::Source;
 
-/// File systems of their own have this folder.
+/// A folder that exists at the root of an otherwise empty file system.
 const LOST_AND_FOUND: &str = "lost+found";
 
 /// Restore a cluster from its backup, as a new cluster of one node

@@ -42,7 +42,6 @@ fn publish_command(data: &Path) -> anyhow::Result<String> {
     ))
 }
 
-/// Quotes a path for a shell.
 fn quote(path: &Path) -> String {
     format!("'{}'", path.display().to_string().replace('\'', r"'\''"))
 }

@@ -43,7 +43,7 @@ pub(crate) fn remove(data: &Path) -> anyhow::Result<()> {
     }
 }
 
-/// Returns the path of the file.
+/// Writes the file with the URLs and tokens of `quorate dev`, and returns its path.
 pub(crate) fn write(
     data: &Path,
     issuer: &DevIssuer,

@@ -26,7 +26,7 @@ use crate::server::Server;
 
 const NAME: &str = "scripted-agent";
 const PROFILES: &str = "quorate-tools-1, quorate-actions-1";
-/// Before each call that changes the run, so that a person can follow.
+/// The pause before each call that changes the run, so that a person can follow.
 const PAUSE: Duration = Duration::from_millis(1500);
 const POLL_INTERVAL: Duration = Duration::from_secs(30);
 const RETRY_DELAY: Duration = Duration::from_secs(5);

@@ -2,10 +2,10 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// With more, memory would be the limit.
+/// Maximum number of connections. With more, memory would be the limit.
 const CONNECTIONS_MAX: usize = 10_000;
 const FEW_CONNECTIONS: usize = 1_000;
-/// macOS refuses more, although its hard limit is higher.
+/// The highest limit of open files that macOS accepts, although its hard limit is higher.
 const MACOS_FILES_MAX: u64 = 10_240;
 
 /// Raises the limit as far as the system allows, and returns how many connections each listener may have. Half of the

@@ -34,13 +34,13 @@ pub(crate) const WITHOUT_RMCP: &str = "rmcp=off";
 /// A bound address that is not served yet.
 pub(crate) struct Port {
     listener: Listener,
-    /// With the actual port.
+    /// The listening address, with the actual port.
     address: SocketAddr,
     certificate_watcher: Option<AbortOnDropHandle<Infallible>>,
 }
 
 impl Port {
-    /// `option` is the one that sets the address.
+    /// Binds an address. `option` names the option that sets it.
     pub(crate) fn bind(address: SocketAddr, option: &str) -> anyhow::Result<Self> {
         let explain = |error| anyhow!("cannot listen on {address}: {error}; choose another address with {option}");
         let listener = tcp::listen(address).map_err(explain)?;
@@ -109,7 +109,7 @@ async fn watch_certificate(
 
 pub(crate) struct GatewayServer {
     gateway: Arc<Gateway>,
-    /// See [`announce_stop`].
+    /// The signal for [`announce_stop`].
     closing: CancellationToken,
     stop_listening: CancellationToken,
     served: AbortOnDropHandle<()>,

@@ -11,7 +11,7 @@ use tracing_subscriber::{EnvFilter, Layer as _, fmt, registry, reload};
 
 use crate::config::LogFormat;
 
-/// Changes the filter.
+/// A function that changes the log filter.
 pub(crate) type SetFilter = Box<dyn Fn(&str) -> anyhow::Result<()> + Send + Sync>;
 
 /// Returns the log's latest lines. `traces` gets the spans.

@@ -52,11 +52,10 @@ use crate::version::COMMIT;
 /// How often a server looks for changed files. Kubernetes replaces mounted files without a signal.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// A running node.
 pub struct Server {
-    /// Such as `http://127.0.0.1:8080/mcp`.
+    /// The MCP endpoint, such as `http://127.0.0.1:8080/mcp`.
     pub mcp_url: String,
-    /// Such as `http://127.0.0.1:8081`.
+    /// The URL of the administration listener, such as `http://127.0.0.1:8081`.
     pub admin_url: String,
     pub(crate) node: Node,
     /// `quorate dev` publishes its examples through these.
@@ -67,7 +66,7 @@ pub struct Server {
     tasks: Vec<AbortOnDropHandle<()>>,
 }
 
-/// Those of the public listener, and of the administration's.
+/// Returns the connection limits of the public listener and of the administration listener.
 pub(crate) fn connection_limits() -> (ConnectionLimits, ConnectionLimits) {
     let public = ConnectionLimits { connections_max: file_limit::connections_max(), ..ConnectionLimits::default() };
     (public, ConnectionLimits { name: "admin_connections", ..public })
@@ -79,7 +78,7 @@ impl Server {
         Self::start_unprepared(options, Arc::new(AtomicBool::new(true))).await
     }
 
-    /// The same for `quorate dev`: `/readyz` fails until `is_prepared` is set.
+    /// Starts a server for `quorate dev`, whose `/readyz` fails until `is_prepared` is set.
     #[expect(clippy::too_many_lines, reason = "it only connects the parts of a server")]
     pub async fn start_unprepared(options: Options, is_prepared: Arc<AtomicBool>) -> anyhow::Result<Self> {
         let ((public_listener, public_address), (admin_listener, admin_address)) =
@@ -186,7 +185,7 @@ impl Server {
         Ok(Self { mcp_url, admin_url, groups: Arc::clone(&node.groups), node, closing, stop, tasks })
     }
 
-    /// See [`Node::failed`].
+    /// Waits until the node fails. See [`Node::failed`].
     pub async fn failed(&self) -> String {
         self.node.failed().await
     }

@@ -6,7 +6,7 @@ use quorate_http::auth::Authenticator;
 use quorate_service::api::Api;
 use tokio::sync::Semaphore;
 
-/// Names that are being stored at the same time. Others are stored when their token is checked again.
+/// Maximum number of names that are being stored at the same time. Others are stored when their token is checked again.
 const CONCURRENT_MAX: usize = 64;
 
 pub(super) fn remember(authenticator: &Authenticator, api: &Arc<Api>) {

@@ -34,40 +34,37 @@ use quorate_service::organization::Organization;
 use quorate_web::DevPerson;
 use tokio::net::TcpListener;
 
-/// Options of a node.
 pub struct Options {
-    /// The data folder.
     pub data: PathBuf,
     /// Number of shards of a new single node. `None`: one, and a cluster gets one for each node.
     pub shards: Option<u16>,
-    /// `None` for a single node.
+    /// The options of a cluster member. `None` for a single node.
     pub cluster: Option<ClusterOptions>,
-    /// For MCP and files.
+    /// The address of the public listener, for MCP and files.
     pub listen: SocketAddr,
     pub admin_listen: AdminListen,
     pub clock: Arc<Clock>,
-    /// If `public_url` is empty, the address of the public listener replaces it.
+    /// The API's settings. If `public_url` is empty, the address of the public listener replaces it.
     pub settings: Settings,
     pub live: Live<LiveSettings>,
-    /// For the bytes of uploaded files. `None`: the shards store them.
+    /// The store of uploaded files. With `None`, the shards store the bytes.
     pub upload_store: Option<Arc<dyn UploadStore>>,
     /// How long runs are kept after their end.
     pub retention: Rules,
-    /// For the records of deleted runs.
+    /// The archive for the records of deleted runs.
     pub archive: Option<Archive>,
-    /// For checks. `None`: the profile `check-1` is not supported.
+    /// The evaluator of checks. With `None`, the profile `check-1` is not supported.
     pub evaluator: Option<Evaluator>,
-    /// `None`: no backup.
     pub backup: Option<BackupOptions>,
     pub health_limits: HealthLimits,
     pub fair_sharing: FairSharing,
     /// A new feature level is used this long after the last node was upgraded.
     pub upgrade_after: Span,
-    /// For support.
+    /// The information that support needs about this node.
     pub diagnostics: Diagnostics,
     /// People to sign in as without a password. Only for development.
     pub dev_people: Vec<DevPerson>,
-    /// If this process sends traces.
+    /// The metrics of trace export, if this process sends traces.
     pub trace_metrics: Option<TraceMetrics>,
 }
 
@@ -76,18 +73,18 @@ pub struct Options {
 pub struct LiveSettings {
     pub authenticator: Arc<Authenticator>,
     pub guard: Arc<Guard>,
-    /// Of the public listener. `None`: plain HTTP.
+    /// The TLS settings of the public listener, or `None` for plain HTTP.
     pub tls: Arc<Option<ListenerTls>>,
-    /// The same for the administration listener.
+    /// The TLS settings of the administration listener, or `None` for plain HTTP.
     pub admin_tls: Arc<Option<ListenerTls>>,
     pub operated_by: OperatedBy,
     /// Optional settings by organization.
     pub organizations: Arc<BTreeMap<String, Organization>>,
-    /// For notifications.
+    /// Where notifications for programs are sent.
     pub destination: Arc<Destination>,
-    /// For notices to people. At first, they are only written to the log.
+    /// How notices reach people. At first, they are only written to the log.
     pub delivery: Arc<Delivery>,
-    /// For the outbound webhooks of processes.
+    /// The HTTP clients for the outbound webhooks of processes.
     pub receivers: Arc<Receivers>,
     /// Changes of the settings file that are not applied, and what to do.
     pub problems: Vec<String>,
@@ -129,10 +126,10 @@ impl LiveSettings {
 }
 
 pub struct ClusterOptions {
-    /// For the other nodes.
+    /// The socket on which the other nodes connect.
     pub listener: TcpListener,
     pub settings: BootstrapSettings,
-    /// `None`: no TLS between nodes.
+    /// The TLS settings between nodes, or `None` for no TLS.
     pub tls: Option<ClusterTls>,
     /// Lets this node join without a join token, and other new nodes through this one.
     pub secret: Option<ClusterSecret>,

@@ -49,7 +49,7 @@ impl Collector for ProcessCounters {
 /// Prometheus clients of all languages have metrics with these names.
 #[derive(Debug)]
 struct ProcessMetrics {
-    /// Seconds since 1970.
+    /// The start of the process, in seconds since 1970.
     start: u64,
 }
 
@@ -88,7 +88,6 @@ impl Collector for ListenerCertificate {
     }
 }
 
-/// Adds the metrics of this process to those of the node.
 pub(super) fn register(metrics: &Metrics, traces: Option<TraceMetrics>, live: &Live<LiveSettings>) {
     let start = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     metrics.register(Box::new(BuildInfo));
@@ -108,7 +107,7 @@ fn resident_bytes() -> Option<u64> {
     Some(line.trim().trim_end_matches(" kB").parse::<u64>().ok()? * 1024)
 }
 
-/// Linux only.
+/// Returns the metric for open files, on Linux only.
 fn open_files() -> Vec<LimitGauge> {
     let (open, max) = (std::fs::read_dir("/proc/self/fd").ok(), getrlimit(Resource::Nofile).current);
     let usage = |open: std::fs::ReadDir| LimitGauge {

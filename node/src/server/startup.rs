@@ -19,7 +19,7 @@ use tower::ServiceExt;
 /// A router that is replaced once the node has started.
 pub(super) struct StartupRouter {
     started: Arc<OnceLock<Router>>,
-    /// Once it is cancelled, responses ask clients to close their connections.
+    /// Once this token is cancelled, responses ask clients to close their connections.
     closing: CancellationToken,
 }
 
@@ -58,7 +58,7 @@ pub(super) fn unavailable(waiting_for: watch::Receiver<String>) -> Router {
     }))
 }
 
-/// Not ready until `is_prepared` is set.
+/// Wraps a readiness check so that it fails until `is_prepared` is set.
 pub(super) fn once_prepared(readiness: Readiness, is_prepared: Arc<AtomicBool>) -> Readiness {
     Arc::new(move || {
         let (problems, is_prepared) = (readiness(), Arc::clone(&is_prepared));

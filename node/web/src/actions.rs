@@ -34,7 +34,7 @@ pub(crate) struct CallList {
 }
 
 impl CallList {
-    /// `None` if there is nothing to show.
+    /// Returns the list, or `None` if there is nothing to show.
     pub(crate) fn new(allowed: Allowed) -> Option<Self> {
         (!allowed.is_empty()).then(|| Self {
             allowed,
@@ -60,7 +60,7 @@ impl CallList {
         self.allowed.calls.iter().chain(&self.allowed.left_out).chain(&self.allowed.removed).chain(&self.allowed.made)
     }
 
-    /// One for each call and each argument.
+    /// Counts the rows: one for each call and each argument.
     pub(crate) fn rows(&self) -> usize {
         self.all_calls().map(|call| 1 + call.arguments.len() + call.dropped.len()).sum()
     }

@@ -64,7 +64,7 @@ struct Page {
 struct Row {
     at: Moment,
     by: String,
-    /// Such as `approved`.
+    /// What was done, such as `approved`.
     act: String,
     /// What it was about, with the address of its page.
     subject: Option<(String, String)>,

@@ -36,10 +36,10 @@ pub struct Web {
     pub public_url: String,
     /// The people to choose from at `quorate dev`. Elsewhere there are none.
     pub dev_people: Vec<DevPerson>,
-    /// The same as for bearer tokens.
+    /// The rate limit, shared with requests that have bearer tokens.
     pub rate_limit: Arc<RateLimit>,
     pub metrics: Arc<Metrics>,
-    /// See [`require_pace`](quorate_http::http::transfer::require_pace).
+    /// How long a transfer may stall. See [`require_pace`](quorate_http::http::transfer::require_pace).
     pub stall_timeout: Duration,
     /// Runs the changes. Must be the tracker of [`serve`](quorate_http::http::serve::serve).
     pub tracker: TaskTracker,
@@ -51,19 +51,17 @@ pub const SAMPLE_OWNER: &str = "kim@example.com";
 /// A person whom anybody can choose to be, at `quorate dev` only.
 #[derive(Clone, Debug)]
 pub struct DevPerson {
-    /// E-mail address.
+    /// The person's e-mail address.
     pub name: String,
     /// What the person does in the examples.
     pub role: &'static str,
     pub token: String,
 }
 
-/// Reads an answer of a shard.
 pub(super) fn read_view<T: Fields>(answer: &Object) -> Result<T, PageError> {
     T::read_fields(answer).map_err(|error| PageError::internal(&format!("the answer of a shard: {error}")))
 }
 
-/// An answer of a tool.
 #[derive(Deserialize)]
 struct Answer<T> {
     data: Option<T>,
@@ -82,7 +80,7 @@ impl Web {
         self.call_with_text(caller, tool, arguments.to_string().into_bytes()).await
     }
 
-    /// The same for arguments that are JSON text already, and may be large.
+    /// Calls a tool with arguments that are already JSON text, and may be large.
     pub(super) async fn call_with_text<T: DeserializeOwned>(
         &self,
         caller: &Caller,

@@ -39,19 +39,18 @@ struct Page {
     frame: Frame,
     at: Moment,
     organization: String,
-    /// `None` if a shard does not answer.
+    /// The organization's usage limits, or `None` if a shard does not answer.
     limits: Option<[Limit; 2]>,
-    /// `None` for operators of an organization that does not manage the nodes.
+    /// The overview of the nodes. `None` for operators of an organization that does not manage them.
     overview: Option<Overview>,
     /// Whether the setting `operated_by` names the organization that does.
     has_operated_by: bool,
 }
 
-/// A row of the limits.
 struct Limit {
     name: &'static str,
     used: String,
-    /// `None`: no limit.
+    /// The highest allowed value, or `None` if there is no limit.
     highest: Option<String>,
     percent: u64,
 }
@@ -91,7 +90,7 @@ async fn read_overview(web: &Web, visitor: &Visitor) -> Option<Overview> {
     Some(Overview::new(&status, plan.ok().and_then(Result::ok).as_ref()))
 }
 
-/// Such as `1,204`.
+/// Formats a number with thousands separators, such as `1,204`.
 fn with_commas(number: u64) -> String {
     let digits = number.to_string();
     let parts: Vec<_> = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy).collect();

@@ -12,7 +12,7 @@ use quorate_statemachine::store::Fatal;
 
 use super::frame::{Frame, Section, html};
 
-/// Longer paths do not fit into the cookie of a sign-in.
+/// Maximum length of the path to return to. Longer ones do not fit into the cookie of a sign-in.
 pub(super) const PATH_BYTES_MAX: usize = 1024;
 
 #[derive(Debug)]

@@ -31,9 +31,9 @@ pub(super) use posted::Posted;
 /// A declared field with its control.
 #[derive(Clone, Debug)]
 pub(super) struct Field {
-    /// Of the control, or of the group of controls.
+    /// The HTML id of the control, or of the group of controls.
     pub(super) id: String,
-    /// As in `PROCESS.md`.
+    /// The field's name in `PROCESS.md`.
     pub(super) name: String,
     pub(super) label: String,
     pub(super) help: String,
@@ -65,7 +65,6 @@ pub(super) enum Control {
     },
 }
 
-/// A control for one value.
 #[derive(Clone, Debug)]
 pub(super) struct Input {
     pub(super) id: String,
@@ -78,12 +77,10 @@ pub(super) struct Input {
     pub(super) choices: Vec<(String, String)>,
 }
 
-/// The name of the control for a field.
 fn control_name(field: &str) -> String {
     format!("field.{field}")
 }
 
-/// The name of the controls for a column of a list.
 fn column_name(field: &str, column: usize) -> String {
     format!("column.{column}.{field}")
 }
@@ -135,7 +132,7 @@ pub(super) fn fields(
     declared.iter().enumerate().map(field).collect()
 }
 
-/// With the currency or unit, since people type only the number.
+/// Returns a field's label with its currency or unit, since people type only the number.
 fn label(name: &str, clock: &Clock) -> String {
     let title = clock.titles.field(name);
     clock.titles.units.get(name).map_or_else(|| title.clone(), |unit| format!("{title} ({unit})"))
@@ -254,24 +251,23 @@ impl Input {
         Self { id, name, label, kind: declared.kind, value, choices }
     }
 
-    /// For templates. Texts can have several lines, and the control grows with them.
+    /// Whether the control is a text area, which can have several lines and grows with them.
     pub(super) fn is_text(&self) -> bool {
         matches!(self.kind, FieldType::String | FieldType::Object | FieldType::List)
     }
 
-    /// For templates.
     pub(super) fn is_person(&self) -> bool {
         self.kind == FieldType::Person
     }
 
-    /// For templates: the `type` that the script gives an `<input>`. Without the script it is text, because browsers send
+    /// Returns the `type` that the script gives an `<input>`. Without the script it is text, because browsers send
     /// nothing for a picker that is half filled.
     pub(super) fn picker(&self) -> Option<&'static str> {
         let pickers = [(FieldType::Date, "date"), (FieldType::Datetime, "datetime-local")];
         pickers.into_iter().find_map(|(kind, picker)| (kind == self.kind).then_some(picker))
     }
 
-    /// For templates: the keyboard of a phone.
+    /// Returns the `inputmode`, which selects the keyboard of a phone.
     pub(super) fn input_mode(&self) -> Option<&'static str> {
         match self.kind {
             FieldType::Number => Some("decimal"),

@@ -8,7 +8,6 @@ use axum::response::{Html, IntoResponse, Response};
 
 use super::assets;
 
-/// The sections of the navigation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Section {
     Inbox,
@@ -28,17 +27,17 @@ pub(super) struct Frame {
     pub(super) section: Section,
     /// Who has signed in, if anybody.
     pub(super) person: Option<String>,
-    /// Operators see more sections.
+    /// Whether the visitor is an operator, who sees more sections.
     pub(super) is_operator: bool,
     /// Whether the person is an operator or an auditor.
     pub(super) reads_everything: bool,
-    /// Auditors change nothing.
+    /// Whether the visitor can change nothing, like an auditor.
     pub(super) only_reads: bool,
     /// The processes of an owner who is not an operator.
     pub(super) owned: BTreeSet<String>,
     /// Whether the person has signed in at `quorate dev`.
     pub(super) is_dev: bool,
-    /// Whether that has the sample month.
+    /// Whether the server has the sample month of `quorate dev`.
     pub(super) has_sample: bool,
     /// The number of items in the person's inbox, if known.
     pub(super) inbox: Option<String>,
@@ -50,7 +49,7 @@ pub(super) struct Frame {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct UrgentItem {
     pub(super) address: String,
-    /// Such as “Northwind: Approve, today, 17:04”.
+    /// The item's label, such as “Northwind: Approve, today, 17:04”.
     pub(super) text: String,
 }
 
@@ -80,7 +79,7 @@ impl Frame {
         self.is_operator || !self.owned.is_empty()
     }
 
-    /// For templates.
+    /// Whether the page belongs to this section of the navigation.
     pub(super) fn is_in(&self, section: Section) -> bool {
         self.section == section
     }

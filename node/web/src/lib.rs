@@ -54,11 +54,10 @@ pub use backend::{DevPerson, SAMPLE_OWNER, Web};
 pub use processes::EXAMPLES;
 pub use tour::TOUR_PROCESS;
 
-/// Only what this server sends may run or show.
+/// The policy that lets a page run and show only what this server sends.
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; font-src 'self'; img-src 'self'; connect-src 'self'; \
      frame-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// All pages.
 pub fn pages(web: Web) -> Router {
     let stall_timeout = web.stall_timeout;
     let prefix: Arc<str> = path_prefix::of(&web.public_url).into();

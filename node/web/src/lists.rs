@@ -15,11 +15,11 @@ use quorate_statemachine::store::{Fatal, Read};
 use crate::Web;
 use crate::visitor::Visitor;
 
-/// Ids and names stay readable in addresses.
+/// The characters to encode in URLs. Ids and names stay readable.
 pub(crate) const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
-/// In a row.
+/// Maximum number of numeric fields shown in a row.
 const NUMBERS_MAX: usize = 2;
-/// Filters and the palette offer no more processes.
+/// Maximum number of processes that filters and the palette offer.
 pub(crate) const PROCESSES_MAX: usize = 1000;
 
 /// An address without the empty values.
@@ -53,11 +53,11 @@ pub(crate) struct Number {
     pub(crate) label: String,
     pub(crate) text: String,
     pub(crate) is_integer: bool,
-    /// Only for sorting.
+    /// The numeric value, used only for sorting.
     pub(crate) value: f64,
 }
 
-/// Those with a currency or a unit come first.
+/// Returns the numbers to show for a run. Those with a currency or a unit come first.
 pub(crate) fn first_numbers(case: &Case, titles: &Titles, locale: Locale) -> Vec<Number> {
     let mut fields: Vec<_> =
         case.numbers.iter().filter(|(field, _)| titles.units.contains_key(*field) || !is_label(field)).collect();

@@ -27,7 +27,7 @@ pub(super) fn routes() -> Router<Arc<Web>> {
 #[template(path = "me.html")]
 struct Me {
     frame: Frame,
-    /// As others see the person.
+    /// The person's name as others see it.
     name: String,
     address: Option<String>,
     groups: Vec<String>,

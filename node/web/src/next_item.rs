@@ -15,9 +15,9 @@ use super::time::Clock;
 
 /// How long a page waits for the number of its navigation.
 pub(super) const NAVIGATION_LIMIT: Duration = Duration::from_millis(300);
-/// In the palette.
+/// Maximum number of urgent items in the command palette.
 const URGENT_MAX: usize = 5;
-/// An inbox lists and counts so many unsettled tool calls.
+/// Maximum number of unsettled tool calls that an inbox lists and counts.
 const CALLS_MAX: usize = 20;
 
 impl Web {
@@ -35,7 +35,7 @@ impl Web {
         inbox.items.iter().find(|item| item.id.to_string() != decided).map(address)
     }
 
-    /// `None` if the shards do not answer soon. Then the page does without.
+    /// Returns the count of open items and the most urgent ones. `None` if the shards do not answer soon: the page then omits them.
     pub(super) async fn urgent_items(&self, caller: &Caller, clock: &Clock) -> Option<(u64, Vec<UrgentItem>)> {
         let read = async { tokio::join!(self.api.inbox(most_urgent(caller, URGENT_MAX)), self.names(&caller.org)) };
         let (inbox, names) = tokio::time::timeout(NAVIGATION_LIMIT, read).await.ok()?;
@@ -69,7 +69,6 @@ pub(super) fn address(item: &InboxItem) -> String {
     format!("/runs/{}/items/{}", item.id.run, item.id)
 }
 
-/// The name of the item's run.
 pub(super) fn name(item: &InboxItem, titles: &Titles) -> String {
     let subject = item.subject.as_ref().map(|(field, value)| subject_name(field, value));
     subject.unwrap_or_else(|| titles.process(&item.process))

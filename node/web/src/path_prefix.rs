@@ -50,7 +50,7 @@ fn is_from_root(url: &str) -> bool {
     url.starts_with('/') && !url.starts_with("//")
 }
 
-/// Only for our own HTML: `<` in text and `"` in attributes are escaped, and attributes have double quotes.
+/// Adds the prefix to links. It needs our own HTML: `<` in text and `"` in attributes are escaped, and attributes have double quotes.
 fn in_html(html: &str, prefix: &str) -> String {
     let mut result = String::with_capacity(html.len() + html.len() / 8);
     let (mut copied, mut in_tag, mut in_value) = (0, false, false);

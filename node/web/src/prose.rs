@@ -13,12 +13,12 @@ const LEVELS: [HeadingLevel; 6] =
 /// Starts a value of a run in a text of its process.
 pub(crate) const VALUE_START: &str = "<q class=\"value\">";
 
-/// Returns safe HTML. Its highest heading has the level `top`.
+/// Renders Markdown as safe HTML. Its highest heading has the level `top`.
 pub(crate) fn prose(text: &str, top: usize) -> String {
     to_html(safe(parse(text), top))
 }
 
-/// The same without a title at the start, since the page has one.
+/// Renders Markdown without a title at its start, since the page has one.
 pub(crate) fn body(text: &str, top: usize) -> String {
     prose(without_title(text), top)
 }
@@ -67,7 +67,7 @@ pub(crate) fn report(text: &str) -> String {
     to_html(safe(events.into_iter(), 3))
 }
 
-/// For maps, whose cards show the start of each text, and cannot format it.
+/// Removes Markdown from the texts of a process, for its map: the cards show the start of each text, and cannot format it.
 pub(crate) fn without_markdown(process: &Process) -> Process {
     let mut process = process.clone();
     for step in &mut process.steps {

@@ -15,20 +15,19 @@ use super::path_prefix;
 
 /// A session ends this long after the identity provider has confirmed the person.
 const TTL: Span = Span(3_600_000);
-/// With less time left, the next page asks the provider again. It usually answers at once, so that nobody notices.
+/// If a session has less time left, the next page asks the provider again. It usually answers at once, so that nobody notices.
 const TIME_LEFT_MIN: Span = Span(45 * 60_000);
-/// For the people of `quorate dev`.
+/// The lifetime of a session in `quorate dev`.
 const DEV_TTL: Span = Span(8 * 3_600_000);
 /// Browsers keep cookies of up to 4096 bytes with their names. A session whose groups cannot be in the catalog has several.
 const PART_BYTES: usize = 3800;
 const PARTS_MAX: usize = 4;
 
-/// The value of a cookie.
 pub(super) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     cookies(headers).find_map(|(found, value)| (found == name).then_some(value))
 }
 
-/// Names and values. Browsers send the oldest of a path first.
+/// Returns the names and values of the cookies. Browsers send the oldest of a path first.
 pub(super) fn cookies(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
     let lines = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
     lines.flat_map(|line| line.split(';')).filter_map(|cookie| cookie.trim().split_once('='))
@@ -86,7 +85,7 @@ impl Web {
         Ok(self.session_cookies(&text, ttl.0 / 1000))
     }
 
-    /// So that the person can be told of new work. Signing in does not wait for it.
+    /// Stores the person in the catalog, so that she can be told of new work. Signing in does not wait for it.
     fn remember(&self, caller: &Caller) {
         if caller.kind == CallerKind::Human {
             let (api, caller) = (Arc::clone(&self.api), caller.clone());
@@ -116,7 +115,7 @@ impl Web {
         if number == 0 { name } else { format!("{name}-{number}") }
     }
 
-    /// `None` if nobody has signed in, or if people can no longer sign in there.
+    /// Reads the session from the cookies. `None` if nobody has signed in, or if people can no longer sign in at its issuer.
     pub(super) async fn session(&self, headers: &HeaderMap) -> Result<Option<Session>, PageError> {
         let parts = (0..PARTS_MAX).map_while(|number| cookie(headers, &self.session_cookie(number)));
         let text: String = parts.collect();
@@ -131,7 +130,7 @@ impl Web {
         }))
     }
 
-    /// By an operator. It reads this node's copy of the catalog, so that pages need no leader for it.
+    /// Whether an operator has ended the session. It reads this node's copy of the catalog, so that pages need no leader for it.
     fn was_ended(&self, Session { caller, expires, issuer }: &Session) -> bool {
         let catalog = self.api.groups().local_state(GroupId::Catalog).ok();
         let ended = catalog.and_then(|catalog| sessions_ended(&catalog, &caller.org, &caller.id).ok()?);

@@ -27,9 +27,9 @@ const CALLBACK: &str = "/sign-in/callback";
 const ATTEMPT_TTL: Span = Span(10 * 60_000);
 /// Each sign-in that is not complete has a cookie whose name begins with this, since several tabs can sign in at once.
 const ATTEMPT_COOKIE: &str = "quorate-sign-in";
-/// Older attempts are dropped beyond this size. nginx refuses a request with more than 8 KB of cookies.
+/// Maximum size of the cookies of sign-in attempts. Older ones are dropped, since nginx refuses more than 8 KB of cookies.
 const ATTEMPTS_BYTES_MAX: usize = 3000;
-/// For the location and the cookies of one response. nginx accepts 4 KB with all other headers.
+/// Maximum size of the location and the cookies of one response. nginx accepts 4 KB with all other headers.
 const HEADER_BYTES_MAX: usize = 3000;
 /// The cookie with the ID token, which the identity provider wants back at sign-out. Only `/sign-out` gets it.
 const ID_COOKIE: &str = "quorate-id";
@@ -49,7 +49,7 @@ struct Destination {
 }
 
 impl Destination {
-    /// Only pages of this server: no link may lead to another site through this one.
+    /// Returns the path to go to after signing in. It is always a page of this server, to prevent an open redirect.
     fn path(&self) -> &str {
         let is_here = self.to.starts_with('/')
             && !self.to.starts_with("//")
@@ -63,7 +63,7 @@ impl Destination {
 #[derive(Serialize, Deserialize)]
 struct Pending {
     attempt: PendingSignIn,
-    /// Where the person continues.
+    /// The page to return to after signing in.
     path: String,
     expires: Timestamp,
 }

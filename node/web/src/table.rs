@@ -13,7 +13,7 @@ struct Html<'a> {
     table: Table,
 }
 
-/// Safe HTML. `None` unless the value is a list of objects.
+/// Renders a list of objects as a table in safe HTML. `None` for other values.
 pub(super) fn table(label: &str, value: &Value, clock: &Clock) -> Option<String> {
     let table = shown::table(value, clock)?;
     Html { label, table }.render().ok()

@@ -17,7 +17,7 @@ pub(super) struct Clock {
     now: ZonedDateTime,
     zone_name: String,
     pub(super) locale: Locale,
-    /// Set by pages that are about one process.
+    /// The titles of the process, set by pages that are about one process.
     pub(super) titles: Titles,
 }
 
@@ -35,10 +35,10 @@ impl Format for Clock {
     }
 }
 
-/// For a `<time>` element.
+/// The content of a `<time>` element.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Moment {
-    /// For programs.
+    /// The machine-readable time.
     pub(super) datetime: String,
     pub(super) text: String,
 }
@@ -61,7 +61,7 @@ impl Clock {
         Moment { datetime: at.to_string(), text }
     }
 
-    /// For what has happened, which is also read on paper and years later: “1 March 2027, 10:00 UTC+1”.
+    /// Formats a past time so that it is also clear on paper and years later: “1 March 2027, 10:00 UTC+1”.
     pub(super) fn exact(&self, at: Timestamp) -> Moment {
         let offset = strftime(at, self.zone(), "%:z");
         let offset = offset.trim_end_matches(":00").replace("+00", "").replace("+0", "+").replace("-0", "-");
@@ -71,7 +71,7 @@ impl Clock {
         }
     }
 
-    /// Such as `Europe/Berlin`.
+    /// Returns the visitor's time zone, such as `Europe/Berlin`.
     pub(super) fn zone_name(&self) -> &str {
         &self.zone_name
     }
@@ -80,7 +80,6 @@ impl Clock {
         self.now.time_zone()
     }
 
-    /// Whether this time has come.
     pub(super) fn is_past(&self, at: Timestamp) -> bool {
         self.milliseconds_until(at) <= 0
     }
@@ -99,7 +98,7 @@ impl Clock {
         quantity(((distance - MINUTE_MS / 2 + length / 2) / length).max(1), unit)
     }
 
-    /// Such as “Thursday, 17 December”.
+    /// Formats today's date, such as “Thursday, 17 December”.
     pub(super) fn today(&self) -> String {
         self.now.strftime(&format!("%A, {}", self.locale.day)).to_string()
     }

@@ -93,7 +93,7 @@ impl Guide {
         is_tour(visitor, process).then_some(Self { stage: Stage::Start, approval: None, refusal: None })
     }
 
-    /// `None` also if the run has left the path of the tour.
+    /// Returns the tour's guide for a run. Also `None` if the run has left the path of the tour.
     pub(super) fn for_run(visitor: &Visitor, view: &RunView, story: &Story) -> Option<Self> {
         let item = view.work_items.first();
         if !is_tour(visitor, &view.run.process) || item.is_some_and(|item| item.kind != "approve") {

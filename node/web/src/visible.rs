@@ -6,7 +6,7 @@ use quorate_model::view::visible::visible_but;
 
 use crate::error::PageError;
 
-/// Like [`html`](crate::frame::html).
+/// Renders a page like [`html`](crate::frame::html), and makes the invisible characters in its texts visible.
 pub(crate) fn visible_html(page: &impl Template) -> Response {
     match page.render() {
         Ok(html) => Html(in_texts(&html)).into_response(),
@@ -14,7 +14,7 @@ pub(crate) fn visible_html(page: &impl Template) -> Response {
     }
 }
 
-/// Only for our own HTML, which escapes `<` and `>`. Attributes and text areas stay as they are, since forms send them back.
+/// Marks invisible characters in our own HTML, which escapes `<` and `>`. Attributes and text areas stay, since forms send them back.
 fn in_texts(html: &str) -> String {
     let mut shown = String::with_capacity(html.len());
     for part in html.split_inclusive('<') {

@@ -8,7 +8,7 @@ use super::text::{duration, escape, field, fit, performer, readable, titled, wid
 use super::{MapOptions, MarkState, Notes, StepMark, Titles};
 use crate::model::{Check, EvidenceKind, Step, StepKind, Work};
 
-/// Further fields and files are only counted.
+/// Maximum number of badges on a card. Further fields and files are only counted.
 const BADGES_MAX: usize = 6;
 
 pub(super) struct Cards {
@@ -102,7 +102,7 @@ struct Writer {
 }
 
 impl Writer {
-    /// `more` are further attributes.
+    /// Writes an SVG text element. `more` has further attributes.
     fn text(&mut self, class: &str, x: usize, y: usize, text: &str, more: &str) {
         // Writing to a String cannot fail.
         let _ = write!(self.svg, r#"<text class="{class}" x="{x}" y="{y}"{more}>{}</text>"#, escape(text));

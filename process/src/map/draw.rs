@@ -10,7 +10,7 @@ use super::text::{self, escape, fit, performer, readable};
 use super::{Map, MapOptions, RunMarks, card, standalone};
 use crate::model::{Process, Step, StepKind};
 
-/// Longer labels of routes are cut in the text for screen readers.
+/// Maximum length of a route's label in the text for screen readers.
 const LABEL_WIDTH: usize = 1000;
 
 pub(super) fn draw(map: &Map<'_>, options: &MapOptions<'_>) -> String {

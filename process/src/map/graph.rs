@@ -6,7 +6,7 @@ use super::Titles;
 use super::text::{duration, titled};
 use crate::model::{Next, Process, Step, StepIndex, StepKind, Target};
 
-/// Larger processes have no map: nobody could read it, and drawing takes time.
+/// Maximum number of steps in a map. Nobody could read a larger one, and drawing takes time.
 const STEPS_MAX: usize = 300;
 const EDGES_MAX: usize = 1000;
 

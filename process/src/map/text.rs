@@ -55,7 +55,7 @@ pub(super) fn wrap(text: &str, size: usize, room: usize, most: usize) -> Vec<Str
     lines
 }
 
-/// Does the same as [`wrap`] for one line.
+/// Cuts a text to one line, as [`wrap`] does.
 pub(super) fn fit(text: &str, size: usize, room: usize) -> String {
     wrap(text, size, room, 1).concat()
 }

@@ -62,7 +62,7 @@ pub(crate) fn refuse_unknown_keys(object: &Object, path: &str, known: &[&str], i
     }
 }
 
-/// `path` is that of the key.
+/// Reports an unknown key. `path` is the key's own path.
 pub(super) fn report_unknown_key(key: &str, value: &Value, path: &str, known: &[&str], issues: &mut Issues) {
     if let Some(meant) = repairs::key(key).filter(|meant| known.contains(meant)) {
         issues.add(path, format!("unknown key; write {meant}"));

@@ -6,7 +6,7 @@ use crate::issues::Issues;
 use crate::model::{Assignee, FieldType, Fields, Process};
 use crate::similar::{is_swapped, most_similar};
 
-/// Only this many paths are reported, because each suggestion takes time.
+/// Maximum number of paths that are reported, because each suggestion takes time.
 const PATHS_MAX: usize = 50;
 
 /// Of each field, the part that a path in a sentence can name.
@@ -56,7 +56,7 @@ fn names(fields: &Fields) -> Names<'_> {
     fields.declared.iter().map(|field| first_word(&field.name)).collect()
 }
 
-/// The same for `team-lead` and `teamLead`.
+/// Normalizes a name, so that `team-lead` equals `teamLead`.
 fn letters(name: &str) -> String {
     name.replace(['-', '_', ' '], "").to_ascii_lowercase()
 }

@@ -2,7 +2,7 @@
 
 use crate::model::FieldType;
 
-/// Longer texts get no suggestion.
+/// Maximum length of a text that gets a suggestion.
 const TEXT_BYTES_MAX: usize = 200;
 
 /// What to write, and what other languages and form builders call it.

@@ -9,7 +9,7 @@ use super::{CelSyntax, combinations, expressions, fields};
 use crate::issues::{Issues, child_path};
 use crate::validate::expect::{expect_mapping, refuse_unknown_keys, required_text};
 
-/// At the top level.
+/// Maximum number of steps at the top level of a workflow.
 const STEPS_MAX: usize = 512;
 const NESTING_MAX: usize = 4;
 

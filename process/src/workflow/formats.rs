@@ -10,7 +10,7 @@ pub(super) fn is_id(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_') && text.len() <= 64 && text.chars().all(is_id_char)
 }
 
-/// Unlike [`Value::as_u64`], refuses `5.0`.
+/// Reads an integer. Unlike [`Value::as_u64`], it refuses `5.0`.
 pub(super) fn integer(value: &Value) -> Option<u64> {
     value.as_number()?.as_str().parse().ok()
 }

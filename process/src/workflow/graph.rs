@@ -171,7 +171,7 @@ fn dependencies<'a>(step: &Place<'a>) -> Vec<(&'a str, String)> {
     items.into_iter().filter_map(|item| Some((item.value.as_str()?, item.path))).collect()
 }
 
-/// Empty for other steps than switches.
+/// Returns the targets of a switch step. Empty for other steps.
 pub(super) fn switch_targets<'a>(step: &Place<'a>) -> Vec<Place<'a>> {
     step.members_of("cases").into_iter().map(|(_, target)| target).chain(step.get("default")).collect()
 }

@@ -8,7 +8,7 @@ use saphyr_parser::{Event, Parser};
 
 use crate::model::Issue;
 
-/// Paths of issues are not longer.
+/// Maximum length of an issue's path.
 const PATH_BYTES_MAX: usize = 1000;
 
 /// Sets the line of each issue: that of the value at its path, or else of the list or mapping that should contain it.

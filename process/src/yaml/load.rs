@@ -17,7 +17,7 @@ pub(crate) fn load(text: &str, first_line: usize) -> Result<(Value, Issues), Iss
     load_with(Loader::default(), text, first_line)
 }
 
-/// The same for a whole YAML file.
+/// Parses a whole YAML file.
 pub(crate) fn load_file(text: &str) -> Result<(Value, Issues), Issues> {
     load_with(Loader { is_file: true, ..Loader::default() }, text, 1)
 }

@@ -50,7 +50,7 @@ fn lost_text<'a>(path: &str, value: &str, rest: &'a [char]) -> Option<&'a [char]
     (is_interrupted || is_in_text).then_some(comment)
 }
 
-/// The same for the line after a sentence. If it is indented further than the key, it looks like the sentence's last line.
+/// Finds a comment on the line after a sentence. If it is indented further than the key, it looks like the sentence's last line.
 fn lost_line<'a>(path: &str, value: &str, line: &'a [char], key_column: usize) -> Option<&'a [char]> {
     let (indent, comment) = comment_in(line).filter(|_| !value.is_empty() && is_sentence(path, value))?;
     let is_in_text = comment.get(1).is_some_and(|next| next.is_alphanumeric());

@@ -4,7 +4,7 @@ use saphyr_parser::Parser;
 
 use super::TEXT_KEYS;
 
-/// A text without quotes cannot start with these.
+/// The characters with which a YAML text without quotes cannot start.
 const INDICATORS: &str = "*&!@`%[]{}>|\"'-?,";
 
 /// A part of the parser's message, and the repair.

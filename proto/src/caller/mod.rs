@@ -24,7 +24,7 @@ pub struct Caller {
     pub operator: bool,
     /// Processes that an agent may work on; `None` means all (WORK-MAY).
     pub processes: Option<BTreeSet<String>>,
-    /// For the audit log. Influences no outcome.
+    /// The caller's client, for the audit log. It influences no outcome.
     pub client: ClientInfo,
 }
 

@@ -33,7 +33,7 @@ impl<'a> Grant<'a> {
         name.starts_with(PREFIX)
     }
 
-    /// Log entries hold these texts, so they never change.
+    /// Encodes the grant as a text. Log entries hold these texts, so they never change.
     fn encode(self) -> String {
         match self {
             Self::Auditor => format!("{PREFIX}auditor:"),

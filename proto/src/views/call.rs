@@ -10,9 +10,9 @@ use crate::tools::{CallAnswer, CallOutcome};
 #[derive(Clone, Debug, Default, View)]
 #[view(optional, lenient, keys)]
 pub struct CallEvent {
-    /// Its number in the step, if it may write.
+    /// The call's number in its step, if it may write.
     pub call: Option<u64>,
-    /// `SERVER/TOOL`.
+    /// The tool, as `SERVER/TOOL`.
     pub tool: String,
     pub arguments: Option<Object>,
     /// The hash of each other argument: those that are secret, or too large.
@@ -39,7 +39,7 @@ pub struct CallEvent {
 }
 
 impl CallEvent {
-    /// Its number in the step, or 0 if it has none.
+    /// Returns the call's number in its step, or 0 if it has none.
     pub fn number(&self) -> u64 {
         self.call.unwrap_or(0)
     }
@@ -62,7 +62,7 @@ impl CallEvent {
 #[derive(Clone, Debug, Default, View)]
 #[view(default)]
 pub struct CallDisplay {
-    /// As in the bindings, like the other fields.
+    /// How to show the arguments. It has the form of the bindings, like the other fields.
     pub show: Object,
     pub headline: Option<String>,
     #[view(optional)]
@@ -121,7 +121,7 @@ pub enum KnownOutcome {
     Unknown,
     NotMade,
     Failed,
-    /// Its result meets the rule of success.
+    /// The call's result meets the rule of success.
     Done,
     /// The tool has answered, and has no rule of success.
     Answered,

@@ -7,7 +7,7 @@ use quorate_views::{Raw, View};
 pub struct WaitingRun {
     /// The run as a search finds it.
     pub run: Object,
-    /// Its business key.
+    /// The run's business key.
     #[view(default)]
     pub key: Option<String>,
     pub steps: Vec<DoubtedStep>,

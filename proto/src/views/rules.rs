@@ -76,7 +76,7 @@ pub struct FourEyesRule {
     pub requester: Raw<bool>,
     pub approvers_of: Vec<String>,
     pub workers_of: Vec<String>,
-    /// Paths into run data.
+    /// The paths in run data that name excluded people.
     pub people_in: Vec<String>,
 }
 

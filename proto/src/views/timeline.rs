@@ -19,7 +19,7 @@ pub struct Change {
     #[view(default)]
     pub revision: u64,
     pub at: String,
-    /// Identity id, or `server`.
+    /// The identity id of who made the change, or `server`.
     pub by: String,
     #[view(optional)]
     pub request_id: String,
@@ -36,7 +36,7 @@ pub struct Change {
 pub struct Event {
     /// The tag of `kind`, also if this release does not know it.
     pub what: String,
-    /// `None` if it is about the whole run.
+    /// The step's id, or `None` if the event is about the whole run.
     #[view(optional)]
     pub step: Option<String>,
     #[view(flatten)]
@@ -194,7 +194,7 @@ pub enum EventKind {
         tools: Raw<OrderedMap<OrderedMap<ToolRuleView>>>,
         receipts: OrderedMap<Value>,
     },
-    /// Its change has the person and the time, and a proposal for each replacement.
+    /// A person changed the actions. The event's change has the person, the time, and a proposal for each replacement.
     ActionsAmended(Box<Amendment>),
     #[view(default)]
     ApprovalsVoided {
@@ -242,7 +242,7 @@ pub struct Started {
     pub hash: String,
     pub mode: String,
     pub inputs: Object,
-    /// By the name of the input.
+    /// The input files, by input name.
     #[view(optional)]
     pub input_files: OrderedMap<InputFile>,
 }
@@ -284,7 +284,7 @@ pub struct Escalated {
 #[derive(Clone, Debug, View)]
 #[view(optional, lenient, keys)]
 pub struct Answered {
-    /// Only the record of a run has the rules.
+    /// The rules for answering. Only the record of a run has them.
     pub rules: Raw<AnswerRules>,
     /// The names of [`QuestionKind`]s.
     pub question: Raw<Vec<String>>,
@@ -388,7 +388,7 @@ impl From<&Assigned> for Assignee {
 }
 
 impl Origin {
-    /// `None` if neither part is known.
+    /// Returns a client's address and id, or `None` if neither is known.
     pub fn of(ClientInfo { address, id, .. }: &ClientInfo) -> Option<Self> {
         (address.is_some() || id.is_some()).then(|| Self { address: address.clone(), client: id.clone() })
     }

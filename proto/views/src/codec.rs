@@ -17,7 +17,6 @@ pub trait View: Sized {
         Self::from_json(json)
     }
 
-    /// Reads JSON text.
     fn from_json_text(text: &[u8]) -> Result<Self, Mismatch> {
         Self::from_json(&json::parse(text, DEPTH_MAX).map_err(|_| Mismatch::expected("valid JSON"))?)
     }
@@ -53,7 +52,7 @@ pub trait IsUnset: Default {
 pub struct Mismatch {
     /// The names of the fields that lead to the place, the innermost first.
     path: Vec<&'static str>,
-    /// `None` if the field is missing.
+    /// The expected type, or `None` if the field is missing.
     expected: Option<&'static str>,
 }
 
@@ -310,7 +309,7 @@ pub mod derived {
         T::from_json(json).map_err(|mismatch| mismatch.within(name))
     }
 
-    /// `null` counts as missing.
+    /// Reads a field, or returns its default if it is missing or `null`.
     pub fn or_default<T: View + Default>(object: &Object, name: &'static str) -> Result<T, Mismatch> {
         if object.get(name).is_none_or(Value::is_null) { Ok(T::default()) } else { required(object, name) }
     }

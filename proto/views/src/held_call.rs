@@ -11,7 +11,7 @@ pub struct HeldCallInputs {
     /// The name of the run.
     pub call: String,
     pub agent: String,
-    /// `SERVER/TOOL`.
+    /// The tool, as `SERVER/TOOL`.
     pub tool: String,
     pub arguments: Option<Object>,
     /// The hash of the call.

@@ -33,7 +33,7 @@ pub enum StepDecision {
 #[derive(Clone, Debug, View)]
 #[view(lenient, keys)]
 pub struct Evidence {
-    /// `file` or `link`.
+    /// The kind of evidence: `file` or `link`.
     pub kind: String,
     /// File id, URL or document number.
     #[view(rename = "ref")]
@@ -55,7 +55,7 @@ pub struct Verdict {
     /// Whether the work is accepted with any verdict.
     pub advisory: bool,
     pub model: String,
-    /// Empty if the model did not answer.
+    /// The answer to each question. Empty if the model did not answer.
     pub questions: Vec<CheckAnswer>,
     /// Whether the model got only a part of the work.
     #[view(optional)]
@@ -67,19 +67,19 @@ pub struct Verdict {
 #[derive(Clone, Debug, View)]
 pub struct CheckAnswer {
     pub ask: String,
-    /// `yes_no`, `choice` or `rubric`.
+    /// The kind of question: `yes_no`, `choice` or `rubric`.
     pub kind: String,
     /// The probability of yes, the name of the choice, or the level.
     pub answer: Value,
     /// The confidence in a choice or a level.
     #[view(optional)]
     pub confidence: Option<Value>,
-    /// `pass`, `fail` or `unsure`.
+    /// The question's result: `pass`, `fail` or `unsure`.
     pub result: String,
 }
 
 impl Record {
-    /// Empty if the record has none.
+    /// Returns the output, or an empty object if the record has none.
     pub fn output(&self) -> Object {
         self.output.clone().unwrap_or_default()
     }
@@ -94,7 +94,7 @@ impl Record {
 }
 
 impl Verdict {
-    /// Such as “Advisory check by model-1”.
+    /// Returns the verdict's caption, such as “Advisory check by model-1”.
     pub fn caption(&self) -> String {
         let kind = if self.advisory { "Advisory check" } else { "Check" };
         let by = if self.model.is_empty() { String::new() } else { format!(" by {}", self.model) };
@@ -113,7 +113,7 @@ impl CheckAnswer {
         }
     }
 
-    /// Such as “Answer: calm, confidence 0.9”.
+    /// Describes the answer, such as “Answer: calm, confidence 0.9”.
     pub fn answer_text(&self) -> String {
         let answer = self.answer.as_str().map_or_else(|| self.answer.to_string(), str::to_owned);
         let confidence = self.confidence.as_ref().map(|sure| format!(", confidence {sure}")).unwrap_or_default();

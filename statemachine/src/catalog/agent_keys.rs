@@ -16,7 +16,7 @@ use super::read;
 use super::rows::AuditAction;
 use crate::store::{Fatal, Read, Store};
 
-/// For each organization. Expired keys count until they are revoked.
+/// Maximum number of agent keys in an organization. Expired keys count until they are revoked.
 pub const KEYS_MAX: usize = 1000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -12,7 +12,6 @@ use super::rows::AuditAction;
 use super::{agent_keys, deputies, read};
 use crate::store::{Fatal, Store};
 
-/// The result of a catalog command.
 pub(super) type CommandResult = Result<CatalogReply, Refusal>;
 
 /// Raises the feature level of the cluster to that of an entry. The first entry sets the level of a new cluster. Later,

@@ -10,10 +10,10 @@ use super::read::row;
 use crate::key_bytes::Reader;
 use crate::store::{Fatal, Read, Store};
 
-/// Of an organization. Further ones are not remembered.
+/// Maximum number of auditors that are remembered for an organization.
 const AUDITORS_MAX: usize = 1000;
 
-/// Their identity ids, by organization.
+/// The identity ids of auditors, by organization.
 pub type Auditors = BTreeMap<String, BTreeSet<String>>;
 
 pub fn all(store: &dyn Read) -> Result<Auditors, Fatal> {

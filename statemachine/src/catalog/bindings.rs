@@ -32,7 +32,7 @@ pub struct BindingsRow {
 /// A change of a protected process that waits for a second person.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proposal {
-    /// Its draft is imported already.
+    /// The proposed change. Its draft is already imported.
     pub set: SetBindings,
     pub is_owner: bool,
     pub at: Timestamp,
@@ -41,7 +41,7 @@ pub struct Proposal {
 impl Proposal {
     pub const LIFE: Span = Span(7 * 24 * 3_600_000);
 
-    /// The same for two requests with the same result.
+    /// Derives a proposal's id, which is equal for two requests with the same result.
     pub fn id_of(set: &SetBindings) -> String {
         let result = (&set.seen_number, &set.seen_version, &set.publish, &set.roles, &set.escalations, &set.bindings);
         hex(&Sha256::digest(codec::encode(&result))[..12])
@@ -57,7 +57,7 @@ impl Proposal {
     }
 }
 
-/// `None` also if it has expired. Each change of the process deletes it.
+/// Returns the pending proposal of a process, unless it has expired. Each change of the process deletes it.
 pub fn proposal(store: &dyn Read, org: &str, process: &str, now: Timestamp) -> Result<Option<Proposal>, Fatal> {
     let found: Option<Proposal> = read::row(store, &Key::Proposal(org, process))?;
     Ok(found.filter(|proposal| proposal.waits_at(now)))
@@ -69,12 +69,12 @@ pub fn proposals(store: &dyn Read, org: &str, now: Timestamp) -> Result<Vec<Prop
     Ok(rows.into_iter().map(|(_, _, proposal)| proposal).filter(|proposal| proposal.waits_at(now)).collect())
 }
 
-/// `None` if the process never had bindings.
+/// Returns a process's bindings, or `None` if it never had any.
 pub fn get(store: &dyn Read, org: &str, process: &str) -> Result<Option<BindingsRow>, Fatal> {
     read::row(store, &Key::Bindings(org, process))
 }
 
-/// `None` if the draft keeps the present bindings.
+/// Returns a draft's bindings, or `None` if it keeps the current ones.
 pub fn of_draft(store: &dyn Read, org: &str, process: &str) -> Result<Option<DraftBindings>, Fatal> {
     read::row(store, &Key::DraftBindings(org, process))
 }

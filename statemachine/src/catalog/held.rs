@@ -19,18 +19,18 @@ use super::{read, schedules};
 use crate::store::{Fatal, Read, Store};
 use crate::undone::{Repeat, UndoneItem, UndoneKind};
 
-/// It stays after the release.
+/// The record of the cluster's restore or recovery. It stays after the release.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestoreRow {
-    /// When the command ran.
+    /// When the restore command ran.
     pub at: Timestamp,
     /// The ids of the clusters that this one descends from, the oldest first.
     pub ancestors: Vec<String>,
-    /// `None` after a recovery.
+    /// The time that was restored, or `None` after a recovery.
     pub restored_to: Option<Timestamp>,
-    /// Nothing is known about later writes. `None`: a recovery had no backup.
+    /// The end of the backup. Nothing is known about later writes. `None` if a recovery had no backup.
     pub backup_end: Option<Timestamp>,
-    /// Only for a copy: where it may send.
+    /// Where the cluster may send, if it is a copy.
     pub copy: Option<BTreeSet<String>>,
     pub keeps_protections: bool,
     /// A pause by an operator. It goes on after the release.
@@ -45,18 +45,17 @@ pub struct RestoreRow {
 pub struct SourceRow {
     pub url: String,
     pub cluster: String,
-    /// By the folder of each group: its last log entry, and the time up to which it was complete.
+    /// Each group's last log entry and the time up to which it was complete, by the group's folder.
     pub stored: BTreeMap<String, (u64, Timestamp)>,
 }
 
 impl SourceRow {
-    /// `None` also if the row is left from an earlier restore.
+    /// Reads the source of this restore. Also returns `None` if the row is left from an earlier one.
     pub fn read(store: &dyn Read, restore: &RestoreRow) -> Result<Option<Self>, Fatal> {
         let row: Option<Self> = read::row(store, &Key::RestoreSource)?;
         Ok(row.filter(|row| restore.ancestors.last() == Some(&row.cluster)))
     }
 
-    /// Its key and its value.
     pub fn encode(&self) -> (Vec<u8>, Vec<u8>) {
         (Key::RestoreSource.encode(), codec::encode(self))
     }

@@ -57,7 +57,7 @@ rows! {
     b'q' Drain(number: u64),
     /// The public key of a node, 32 bytes.
     b'i' NodeKey(number: u64),
-    /// Nothing; exists if the removal of this node is final; since feature level 3.
+    /// An empty row that exists if the removal of this node is final. Since feature level 3.
     b'F' FinalRemoval(number: u64),
     /// The replication factor (`u16`).
     b'f' ReplicationFactor,
@@ -69,21 +69,21 @@ rows! {
     b'm' Shards,
     /// `HomeMove` of request ids; since feature level 2.
     b'o' HomeMove,
-    /// `DraftRow`.
+    /// A process's draft (`DraftRow`).
     b'd' Draft(org: text, process: text),
-    /// `HeadRow`.
+    /// A process's `HeadRow`.
     b'h' Head(org: text, process: text),
-    /// Nothing; exists if the process can be started.
+    /// An empty row that exists if the process can be started.
     b'a' Active(org: text, process: text),
-    /// `VersionRow`.
+    /// A published version (`VersionRow`).
     b'v' Version(org: text, process: text, number: u32),
-    /// The file as imported.
+    /// A version's `PROCESS.md`, as it was imported.
     b's' Source(org: text, process: text, number: u32),
-    /// `AuditRow`.
+    /// An entry of the audit log (`AuditRow`).
     b'j' Audit(org: text, sequence: u64),
     /// `ExecutedRow` of a recent command.
     b'r' Executed(sequence: u64),
-    /// `PersonRow`.
+    /// A person who has signed in (`PersonRow`).
     b'u' Person(org: text, id: text),
     /// The retention `Rules` of a node; since feature level 2.
     b't' RetentionRules(number: u64),
@@ -95,7 +95,7 @@ rows! {
     b'N' Name(org: text, id: text),
     /// The identity id of a name with this address in lower case; since feature level 2.
     b'A' Address(org: text, address: text),
-    /// Nothing; exists if this version is retired; since feature level 2.
+    /// An empty row that exists if this version is retired. Since feature level 2.
     b'R' RetiredVersion(org: text, process: text, number: u32),
     /// `AbsenceRow`, by address in lower case or by identity id; since feature level 2.
     b'D' Absence(org: text, is_address: flag, person: text),
@@ -137,7 +137,7 @@ rows! {
     b'M' RestoreSource,
     /// `Suggestion`; since feature level 4.
     b'G' Suggestion(org: text, process: text, by: text),
-    /// Its `PROCESS.md` (`String`).
+    /// The `PROCESS.md` of a suggested draft (`String`).
     b'J' SuggestedSource(org: text, process: text, by: text),
     /// `WritePauses`; since feature level 5.
     b'X' WritePauses(org: text),
@@ -149,7 +149,6 @@ rows! {
     b'0' SuggestedBindings(org: text, process: text, by: text),
 }
 
-/// All rows under `tag`.
 pub fn all(tag: Tag) -> Range<Vec<u8>> {
     range(Writer::new(tag as u8), None)
 }
@@ -176,7 +175,6 @@ pub(super) fn versions(org: &str, process: &str, before: u32) -> Range<Vec<u8>> 
     Key::Version(org, process, 0).encode()..Key::Version(org, process, before).encode()
 }
 
-/// The people of an organization.
 pub(super) fn people(org: &str) -> Range<Vec<u8>> {
     range(Writer::new(Tag::Person as u8).text(org), None)
 }

@@ -14,7 +14,7 @@ use super::read::{self, row};
 use super::rows::AuditAction;
 use crate::store::{Fatal, Read, Store};
 
-/// Of an organization. Then a new name replaces that of a person who no longer signs in to the pages.
+/// Maximum number of names in an organization. Then a new name replaces that of a person who no longer signs in to the pages.
 pub const NAMES_MAX: u32 = 40_000;
 /// How many names are considered for that, so that a new name costs little.
 pub const CANDIDATES_MAX: usize = 32;
@@ -51,7 +51,7 @@ pub fn alias(store: &dyn Read, org: &str, person: &Assigned) -> Result<Option<St
     }
 }
 
-/// Such as “Mira Lee (mira@example.com)” for an identity id or an address. `None` if nobody is known by it.
+/// Returns a name such as “Mira Lee (mira@example.com)” for an identity id or an address. `None` if nobody is known by it.
 ///
 /// Some providers let people choose any name. So a name never stands alone.
 pub fn label(store: &dyn Read, org: &str, who: &str) -> Result<Option<String>, Fatal> {

@@ -22,7 +22,7 @@ pub const RESTORE: &str = "restore";
 /// The second person must resume a protected process within this time.
 const REQUEST_LIFE: Span = Span(24 * 3_600_000);
 
-/// It stays after the last resume, so that `number` never goes back.
+/// The paused writes of an organization. The row stays after the last resume, so that `number` never goes back.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WritePauses {
     pub number: u64,
@@ -31,7 +31,7 @@ pub struct WritePauses {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WritePause {
-    /// An identity id.
+    /// The identity id of the person who paused the writes.
     pub by: String,
     pub at: Timestamp,
     pub reason: String,
@@ -104,7 +104,7 @@ pub fn missing(store: &dyn Read, shard: &dyn Read) -> Result<Vec<InstallPauses>,
     Ok(missing)
 }
 
-/// For each organization, the change that adds what a shard has and the catalog has lost.
+/// Returns, for each organization, the change that adds the pauses which a shard has and the catalog has lost.
 pub fn lost(store: &dyn Read, shard: &dyn Read) -> Result<Vec<(String, PauseChange)>, Fatal> {
     let mut lost = Vec::new();
     for (org, own) in shard::pauses::all(shard)? {

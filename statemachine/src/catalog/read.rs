@@ -74,7 +74,6 @@ pub fn final_removals(store: &dyn Read) -> Result<BTreeSet<u64>, Fatal> {
     rows.into_iter().map(|(key, _)| Ok(u64::from_be_bytes(suffix(&key)?))).collect()
 }
 
-/// The drained nodes by number.
 pub fn drained(store: &dyn Read) -> Result<BTreeMap<u64, DrainRow>, Fatal> {
     let rows = store.scan(keys::all(Tag::Drain), false, usize::MAX)?;
     rows.into_iter().map(|(key, drain)| Ok((u64::from_be_bytes(suffix(&key)?), codec::decode(&drain)?))).collect()
@@ -85,7 +84,7 @@ pub fn retention_rules(store: &dyn Read, node: u64) -> Result<Rules, Fatal> {
     Ok(row(store, &Key::RetentionRules(node))?.unwrap_or_default())
 }
 
-/// `None` until the node has reported its settings.
+/// Returns a node's settings report, or `None` until it has sent one.
 pub fn settings_report(store: &dyn Read, node: u64) -> Result<Option<SettingsReport>, Fatal> {
     row(store, &Key::Settings(node))
 }
@@ -124,7 +123,7 @@ pub fn initial_voters(store: &dyn Read, shard: u16) -> Result<Option<BTreeSet<u6
     row(store, &Key::InitialVoters(shard))
 }
 
-/// `None` if the process was never published.
+/// Returns a process's head row, or `None` if it was never published.
 pub fn head(store: &dyn Read, org: &str, process: &str) -> Result<Option<HeadRow>, Fatal> {
     row(store, &Key::Head(org, process))
 }
@@ -153,7 +152,7 @@ fn is_retired(store: &dyn Read, (org, process): (&str, &str), head: HeadRow, num
     Ok(store.get(&Key::RetiredVersion(org, process, number).encode())?.is_some())
 }
 
-/// At most `limit` versions of a process with numbers below `before`, newest first.
+/// Returns at most `limit` versions of a process with numbers below `before`, newest first.
 pub fn versions(
     store: &dyn Read,
     org: &str,
@@ -208,7 +207,7 @@ pub fn drafts(store: &dyn Read, org: &str, after: Option<&str>, limit: usize) ->
     rows.into_iter().map(|(_, value)| Ok(codec::decode(&value)?)).collect()
 }
 
-/// At most `limit` rows of the audit record with sequence numbers below `before`, newest first.
+/// Returns at most `limit` rows of the audit record with sequence numbers below `before`, newest first.
 pub fn audit_rows(
     store: &dyn Read,
     org: &str,
@@ -219,7 +218,7 @@ pub fn audit_rows(
     rows.into_iter().map(|(key, row)| Ok((u64::from_be_bytes(suffix(&key)?), codec::decode(&row)?))).collect()
 }
 
-/// At most `limit` rows of the audit record after `after`, oldest first. The number of a key is the sequence number.
+/// Returns at most `limit` rows of the audit record after `after`, oldest first. The number of a key is the sequence number.
 pub fn audit_rows_after(
     store: &dyn Read,
     org: &str,
@@ -258,14 +257,14 @@ pub fn people(store: &dyn Read, org: &str) -> Result<Vec<(String, PersonRow)>, F
     first_people(store, org, usize::MAX)
 }
 
-/// At most `limit` of [`people`], in the order of their ids.
+/// Returns the first `limit` of [`people`], in the order of their ids.
 pub fn first_people(store: &dyn Read, org: &str, limit: usize) -> Result<Vec<(String, PersonRow)>, Fatal> {
     let rows = store.scan(keys::people(org), false, limit)?;
     // The end of these keys has the same form as that of a process's.
     rows.into_iter().map(|(key, person)| Ok((name(&key)?, codec::decode(&person)?))).collect()
 }
 
-/// At most `limit` rows of the audit record before `before`, newest first. The number of a key is the sequence number.
+/// Returns at most `limit` rows of the audit record before `before`, newest first. The number of a key is the sequence number.
 pub fn audit_rows_before(
     store: &dyn Read,
     org: &str,

@@ -16,10 +16,10 @@ use crate::undone::{UndoneItem, UndoneKind};
 
 pub const RELEASED: &str = "cluster_released";
 pub const SKIPPED: &str = "repeat_skipped";
-/// In the entry of one organization.
+/// Maximum number of items in the log entry of one organization.
 const ITEMS_MAX: usize = 1000;
 
-/// Those with an entry in the audit log, which each import of a process adds.
+/// Returns the organizations with an entry in the audit log, which each import of a process adds.
 pub fn organizations(store: &dyn Read) -> Result<Vec<String>, Fatal> {
     let (mut found, mut rest) = (Vec::new(), keys::all(Tag::Audit));
     while let Some((key, _)) = store.scan(rest.clone(), false, 1)?.pop() {
@@ -67,7 +67,7 @@ pub(super) fn add_release(operator: &mut ProcessCommand, row: &RestoreRow) -> Re
     Ok(())
 }
 
-/// Only the operator's organization gets the first detail, which names the store.
+/// Logs a change of stores in all organizations. Only the operator's gets the first detail, which names the store.
 pub(super) fn add_store_change(operator: &mut ProcessCommand, note: &AuditNote) -> Result<(), Fatal> {
     let own = operator.org;
     let for_others = AuditNote { details: note.details[1..].to_vec(), ..note.clone() };

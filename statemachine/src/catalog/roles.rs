@@ -14,7 +14,7 @@ pub fn issues(process: &Process, roles: &BTreeMap<String, String>) -> Vec<String
     issues_at(FeatureLevels::SUPPORTED.newest, process, roles)
 }
 
-/// The same by the rules of a feature level.
+/// Returns the issues of a role map by the rules of a feature level.
 pub(super) fn issues_at(level: u32, process: &Process, roles: &BTreeMap<String, String>) -> Vec<String> {
     let mut issues = binding_issues(level, process, roles);
     let missing = process.roles().into_iter().filter(|name| !roles.contains_key(*name));
@@ -38,7 +38,6 @@ pub(super) fn binding_issues(level: u32, process: &Process, roles: &BTreeMap<Str
     issues
 }
 
-/// Whether a text can be a group id.
 pub fn is_group(id: &str) -> bool {
     !id.is_empty() && id.len() <= GROUP_BYTES_MAX && id.trim() == id && !id.chars().any(char::is_control)
 }

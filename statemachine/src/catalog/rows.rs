@@ -27,7 +27,7 @@ pub struct NodeRow {
 /// read the node's [`NodeRow`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrainRow {
-    /// When it was drained.
+    /// When the node was drained.
     pub at: Timestamp,
     /// Identity id of the operator.
     pub by: String,
@@ -44,7 +44,6 @@ pub struct WithdrawnKeyRow {
 /// The current state of a process in an organization.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeadRow {
-    /// Number of the latest version.
     pub latest: u32,
     /// Whether the process is retired (VERSIONS).
     pub retired: bool,
@@ -120,13 +119,12 @@ pub enum Pause {
     Operator { at: Timestamp, by: String, reason: String },
 }
 
-/// One row of the audit record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditRow {
     pub at: Timestamp,
     /// Identity id of the operator.
     pub by: String,
-    /// Empty for changes of the cluster.
+    /// The process, or empty for changes of the cluster.
     pub process: String,
     pub action: AuditAction,
     pub client: ClientInfo,
@@ -169,7 +167,7 @@ pub enum AuditAction {
     Bound { changes: Vec<String> },
     /// Paused a schedule.
     SchedulePaused { schedule: String },
-    /// Resumed it.
+    /// Resumed a schedule.
     ScheduleResumed { schedule: String },
     /// Started a run of a schedule outside of its times.
     ScheduleRun { schedule: String, run: RunId },
@@ -177,6 +175,6 @@ pub enum AuditAction {
     AgentKeyCreated(Box<AgentKey>),
     /// Revoked an agent key.
     AgentKeyRevoked(Box<AgentKey>),
-    /// Since feature level 4.
+    /// A note that changes nothing else. Since feature level 4.
     Noted(AuditNote),
 }

@@ -32,7 +32,7 @@ pub struct ScheduleRow {
     /// Copies from the bindings, so that the next time needs only this row.
     pub cron: String,
     pub zone: String,
-    /// Only later times can begin. Never after the catalog's clock.
+    /// The time after which the schedule can start runs. It is never after the catalog's clock.
     pub cursor: Timestamp,
     /// The shard of its runs. It never changes, because it remembers the times that have started.
     pub shard: Option<u16>,
@@ -87,12 +87,11 @@ pub fn get(store: &dyn Read, id: &ScheduleId) -> Result<Option<ScheduleRow>, Fat
     read::row(store, &row_key(id))
 }
 
-/// The schedules of all organizations.
 pub fn all(store: &dyn Read) -> Result<Vec<ScheduleRow>, Fatal> {
     rows(store, keys::all(Tag::Schedule))
 }
 
-/// Sorted by name.
+/// Returns the schedules of a process, sorted by name.
 pub fn of_process(store: &dyn Read, org: &str, process: &str) -> Result<Vec<ScheduleRow>, Fatal> {
     rows(store, range(Writer::new(Tag::Schedule as u8).text(org).text(process), None))
 }
@@ -101,7 +100,7 @@ fn rows(store: &dyn Read, keys: std::ops::Range<Vec<u8>>) -> Result<Vec<Schedule
     store.scan(keys, false, usize::MAX)?.into_iter().map(|(_, row)| Ok(codec::decode(&row)?)).collect()
 }
 
-/// In the order in which the entries were added.
+/// Returns a schedule's history, in the order in which the entries were added.
 pub fn history(store: &dyn Read, id: &ScheduleId) -> Result<Vec<ScheduleEntry>, Fatal> {
     Ok(read::row(store, &history_key(id))?.unwrap_or_default())
 }
@@ -154,7 +153,7 @@ pub(super) fn rebind(
     Ok(())
 }
 
-/// After the clock was set back to `now`. Otherwise, a schedule would wait until the wrong time has really come.
+/// Rewinds schedules after the clock was set back to `now`. Otherwise they would wait until the wrong time has really come.
 pub(super) fn rewind(store: &mut dyn Store, now: Timestamp) -> Result<(), Fatal> {
     for row in all(store)?.into_iter().filter(|row| row.cursor > now) {
         record(store, &row.id, now, ScheduleEvent::ClockSetBack)?;
@@ -163,7 +162,7 @@ pub(super) fn rewind(store: &mut dyn Store, now: Timestamp) -> Result<(), Fatal>
     Ok(())
 }
 
-/// After a restore: the times up to this one have started before, and start nothing now.
+/// Skips a schedule's times up to this one after a restore, since they have started runs before.
 pub(super) fn skip(store: &mut dyn Store, id: &ScheduleId, time: Timestamp) -> Result<(), Fatal> {
     let Some(mut row) = get(store, id)?.filter(|row| row.cursor < time || row.pending.is_some()) else { return Ok(()) };
     row.cursor = row.cursor.max(time);

@@ -22,7 +22,7 @@ pub fn put(store: &mut dyn Store, history: &History) {
     store.put(Key::Stores.encode(), codec::encode(&Named(history)));
 }
 
-/// For a cluster below feature level 6, where only operators change the history. Earlier releases ignore the row.
+/// Returns a command that overwrites the history below feature level 6, where only operators change it. Earlier releases ignore the row.
 pub fn replace(history: &History) -> Command {
     let row = StateRow { key: Key::Stores.encode(), value: codec::encode(&Named(history)) };
     Command::ReplaceRows { keys: keys::all(Tag::Stores), rows: vec![row] }

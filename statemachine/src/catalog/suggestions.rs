@@ -15,7 +15,7 @@ const KEPT_FOR: Span = Span(30 * 24 * 3_600_000);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Suggestion {
     pub process: String,
-    /// Identity id.
+    /// The author's identity id.
     pub by: String,
     pub at: Timestamp,
 }
@@ -25,7 +25,7 @@ fn stored(store: &dyn Read, org: &str) -> Result<Vec<Suggestion>, Fatal> {
     rows.iter().map(|(_, row)| Ok(codec::decode(row)?)).collect()
 }
 
-/// Those that have not expired.
+/// Returns an organization's suggested drafts that have not expired.
 pub fn all(store: &dyn Read, org: &str, now: Timestamp) -> Result<Vec<Suggestion>, Fatal> {
     Ok(stored(store, org)?.into_iter().filter(|found| now < found.at.plus(KEPT_FOR)).collect())
 }
@@ -38,7 +38,7 @@ pub fn bindings(store: &dyn Read, org: &str, process: &str, by: &str) -> Result<
     super::read::row(store, &Key::SuggestedBindings(org, process, by))
 }
 
-/// Also removes the expired ones.
+/// Sets an author's suggestion for a process, and removes the expired ones.
 pub(super) fn set(
     store: &mut dyn Store,
     org: &str,

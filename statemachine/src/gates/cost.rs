@@ -10,14 +10,14 @@ use quorate_proto::controls::{Gates, Need};
 
 pub const STEPS_MAX: usize = 300;
 pub const ROUTES_MAX: usize = 2000;
-/// Of one entry.
+/// Maximum cost of judging gates in one log entry.
 pub const UNITS_MAX: usize = 700_000;
 /// A write judges a need this often: twice for its route, at the gate, and once afterwards.
 const JUDGEMENTS: usize = 4;
 /// The units of comparing with one value.
 const NUMBER_UNITS: usize = 100;
 const TEXT_UNITS: usize = 4;
-/// Parsing a number of the run, which can have 1,000 digits.
+/// The cost of parsing a number of the run, which can have 1,000 digits.
 const PARSE_UNITS: usize = 700;
 /// How far `contains` searches a list or a text.
 const SEARCHED_ITEMS_MAX: usize = 250;

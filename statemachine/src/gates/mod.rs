@@ -28,7 +28,7 @@ pub struct Graph<'a> {
     process: &'a Process,
     /// Each with its gated step. Gates of steps that this version lacks are left out.
     pub needs: Vec<(StepIndex, &'a Need)>,
-    /// By step: what its gate needs, and what passing it meets.
+    /// What each step's gate needs, by step. `meets` has the needs that passing the step meets.
     gate: Vec<Needs>,
     meets: Vec<Needs>,
 }
@@ -118,14 +118,14 @@ impl<'a> Graph<'a> {
     }
 }
 
-/// `None` if this version has no such approval. Then only its condition can meet the need.
+/// Finds the approval step of a need. `None` if this version has none: then only its condition can meet the need.
 pub fn approval(process: &Process, need: &Need) -> Option<StepIndex> {
     need.ids()
         .filter_map(|id| process.step_index(id))
         .find(|step| matches!(process.steps[*step].kind, StepKind::Approve { .. }))
 }
 
-/// These steps and all that a run can go forward to from them, without passing `without`.
+/// Returns these steps and all that a run can go forward to from them, without passing `without`.
 pub fn following(
     process: &Process,
     starts: impl IntoIterator<Item = StepIndex>,
@@ -135,7 +135,7 @@ pub fn following(
     (0..found.len()).filter(|step| found[*step]).collect()
 }
 
-/// For each of `count` steps: whether `edges` lead to it from one of `starts`, without passing `without`.
+/// Returns for each of `count` steps whether `edges` lead to it from one of `starts`, without passing `without`.
 fn reachable<E: AsRef<[StepIndex]>>(
     count: usize,
     starts: impl IntoIterator<Item = StepIndex>,

@@ -16,7 +16,7 @@ use super::{Graph, Needs, Ways, following};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bypass {
     pub need: Need,
-    /// From the first step to the gated one.
+    /// The steps from the first step to the gated one.
     pub path: Vec<StepIndex>,
 }
 

@@ -1,4 +1,7 @@
 //! A set of combinations of needs, with one bit for each combination. Twelve needs have 4,096 combinations, which are 64 words.
+//!
+//! For example, with two needs, bit 0 stands for "none is met", bits 1 and 2 for one of them, and bit 3 for both. A gate that
+//! requires the first need keeps only bits 1 and 3.
 
 use super::Needs;
 

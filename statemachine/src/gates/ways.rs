@@ -1,6 +1,9 @@
 //! Finds the ways from all steps and for all combinations of met needs, in one pass from the finishes backwards.
 //!
 //! The branches of a parallel step are put one after another, so the graph has no forks. Without rejections, it has no cycles either.
+//!
+//! A *way* is a path to a finish on which a run passes every gate. For example, `pay` needs the approval `budget`. A run that enters
+//! `pay` has a way only if that need is met. A run that enters `budget` right before it has one in any case, since approving meets it.
 
 use agentprocess::{StepIndex, StepKind};
 
@@ -9,11 +12,11 @@ use super::{Graph, Needs};
 
 pub struct Ways<'a> {
     graph: &'a Graph<'a>,
-    /// By step: where each of its routes leads.
+    /// The targets of each step's routes, by step.
     next: Vec<Vec<StepIndex>>,
     /// Each step comes before the steps that it leads to.
     sorted: Vec<StepIndex>,
-    /// By step: the met needs with which a run that enters it has a way.
+    /// For each step, the sets of met needs with which a run that enters it has a way.
     open: Vec<Subsets>,
 }
 

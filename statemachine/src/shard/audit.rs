@@ -114,7 +114,7 @@ pub fn last_changes(
     Ok(Some(JournalPart { process: head.process, version: head.version, changes, files: Vec::new(), next }))
 }
 
-/// At most `limit` entries of an organization's audit log after `after`, oldest first.
+/// Returns at most `limit` entries of an organization's audit log after `after`, oldest first.
 pub fn log_page(
     store: &dyn Read,
     definitions: &Definitions,
@@ -125,7 +125,7 @@ pub fn log_page(
     show_log(store, definitions, store.scan(audit_range(org, after), false, limit)?, limit)
 }
 
-/// At most `limit` entries of an organization's audit log before `before`, newest first.
+/// Returns at most `limit` entries of an organization's audit log before `before`, newest first.
 pub fn log_page_before(
     store: &dyn Read,
     definitions: &Definitions,
@@ -174,7 +174,6 @@ fn show_log(
     Ok(page)
 }
 
-/// The work in an event, if it has some.
 pub(super) fn submitted_work(event: &Event) -> Option<&WorkRecord> {
     if let Event::CheckEscalated(escalation) = event {
         return Some(&escalation.candidate);

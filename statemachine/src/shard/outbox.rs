@@ -12,7 +12,7 @@ use super::storage::keys::Key;
 use super::storage::read;
 use crate::store::{Fatal, Read, Store};
 
-/// The same for each attempt.
+/// Returns a notification's id, which is equal for each attempt to send it.
 pub fn id(store: &dyn Read, sequence: u64, notification: &Notification) -> Result<String, Fatal> {
     let has_digest = match read::row::<u64>(store, &Key::OutboxDigestsFrom)? {
         Some(first) => sequence >= first,

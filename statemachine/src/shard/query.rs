@@ -20,12 +20,11 @@ use crate::store::{Fatal, Read};
 /// How much of a file one answer holds, in bytes; the last chunk may go beyond.
 const FILE_PART_BYTES: usize = 1 << 20;
 
-/// The answer to `query` as of `at`.
 pub fn answer(state: &dyn Read, definitions: &Definitions, at: Timestamp, query: &Query) -> Result<QueryAnswer, Fatal> {
     answer_within(state, definitions, at, query, None, None)
 }
 
-/// The same with lists that have only the runs in `sight`. The views of questions say what `reader` may answer.
+/// Answers a query, with lists limited to the runs in `sight`. The views of questions say what `reader` may answer.
 #[expect(clippy::too_many_lines, reason = "it names each query")]
 pub(super) fn answer_within(
     state: &dyn Read,

@@ -49,7 +49,7 @@ pub fn get_run(
     view::run(&head, &definition, &Journal::new(store, run), at).map(Some)
 }
 
-/// The same for a caller. `None` if the caller may not read the run (ACCESS).
+/// Returns the run view for a caller, or `None` if the caller may not read the run (ACCESS).
 pub fn get_run_for(
     store: &dyn Read,
     definitions: &Definitions,
@@ -72,7 +72,7 @@ pub fn run_at(store: &dyn Read, definitions: &Definitions, revision: &RunRevisio
     view::run(&head, &definition, &journal, revision.at).map(Some)
 }
 
-/// The same without the run's data, work items and body.
+/// Returns the run view at a revision, without the run's data, work items and body.
 pub fn short_run_at(
     store: &dyn Read,
     definitions: &Definitions,

@@ -10,13 +10,13 @@ use crate::store::Fatal;
 /// Why a command failed. The caller gets a refusal. A `Fatal` stops the replica. Neither becomes the other.
 #[derive(Debug)]
 pub enum CommandError {
-    /// The call changes nothing.
+    /// The call is refused, and changes nothing.
     Refused(Refusal),
     /// Submitted work does not meet the step's requirements. Its issues go into the step's handoff (HANDOFF-UNCHANGED).
     NotAccepted {
         run: RunId,
         step: u32,
-        /// In ISSUE-ORDER.
+        /// The issues, in ISSUE-ORDER.
         issues: Vec<String>,
         /// Whether a gate does not allow the route.
         is_by_gate: bool,
@@ -49,7 +49,7 @@ impl From<Denied> for CommandError {
     }
 }
 
-/// The same answer whether another organization has such a run or not (AUTH-401).
+/// The refusal for a missing run. It does not reveal whether another organization has that run (AUTH-401).
 pub fn run_not_found() -> Refusal {
     Refusal::new(Code::NotFound, RUN_NOT_FOUND)
 }
@@ -58,7 +58,7 @@ pub fn run_ended() -> Refusal {
     conflict("run_ended", "The run has ended or was cancelled: nothing in it can change. Read it with get_run.")
 }
 
-/// For a reassignment of a work item that does not exist, or does not exist any more.
+/// The refusal of a reassignment of a work item that does not exist, or is no longer open.
 pub fn item_not_open() -> Refusal {
     conflict("not_open", "This work item is not open. Somebody may have decided it.")
 }
@@ -111,14 +111,14 @@ pub fn limit_reached(org: &str, ReachedLimit { limit, used, max }: ReachedLimit)
     Refusal::new(Code::Retry, message).with_issues(vec![format!("{name}_limit")])
 }
 
-/// Another call has submitted work that waits for its evaluation (CHK-CONCURRENT).
+/// The refusal while work that another call submitted waits for its evaluation (CHK-CONCURRENT).
 pub fn evaluation_running() -> Refusal {
     let message = "A model is checking work that was submitted for this step. Send the same call with the same requestId \
                    again in a few seconds.";
     Refusal::new(Code::Retry, message)
 }
 
-/// For arguments that do not fit the process.
+/// The refusal for arguments that do not fit the process.
 pub fn invalid(issues: Vec<String>) -> Refusal {
     Refusal::new(Code::Invalid, "The arguments are not valid. Fix all issues and call again.").with_issues(issues)
 }

@@ -39,12 +39,12 @@ pub fn lacks(store: &dyn Read, wanted: &InstallRules) -> Result<bool, Fatal> {
     Ok(row.number < wanted.number || (row.number == wanted.number && row.rules != wanted.rules))
 }
 
-/// They have a row of their own, so that a change of a run reads no other rules.
+/// Returns a process's gates. They have their own row, so that a change of a run reads no other rules.
 pub(crate) fn gates(store: &dyn Read, org: &str, process: &str) -> Result<Gates, Fatal> {
     Ok(read::row(store, &Key::Gates { org: org.to_owned(), process: process.to_owned() })?.unwrap_or_default())
 }
 
-/// They have a row of their own, too, so that a claim reads no other rules.
+/// Returns a process's tool rules. They have their own row, so that a claim reads no other rules.
 pub(crate) fn tools(store: &dyn Read, org: &str, process: &str) -> Result<ToolRules, Fatal> {
     Ok(read::row(store, &Key::ToolRules { org: org.to_owned(), process: process.to_owned() })?.unwrap_or_default())
 }

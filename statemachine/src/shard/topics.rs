@@ -32,7 +32,7 @@ impl Topic {
         Self::work_in(caller, None)
     }
 
-    /// The same with the argument `process`.
+    /// Returns the topics of a caller's work list, optionally limited to one process.
     pub fn work_in(caller: &Caller, process: Option<&str>) -> BTreeSet<Self> {
         work::ranges(caller, process, None).into_iter().map(|range| Self::of(&range.start)).collect()
     }

@@ -35,7 +35,7 @@ pub fn run(head: &Head, definition: &Definition, journal: &Journal, at: Timestam
     Ok(view.into_json())
 }
 
-/// Only `run` and `steps` of the run view.
+/// Builds only `run` and `steps` of the run view.
 pub fn short_run(head: &Head, definition: &Definition, at: Timestamp) -> Value {
     let mut view = Object::new();
     view.set(RunAnswer::RUN, run_fields(head).into_json())

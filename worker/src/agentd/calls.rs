@@ -22,7 +22,7 @@ pub struct Calls<'a> {
     caller: &'a Caller<'a>,
     children: &'a Children,
     connections: Connections<'a>,
-    /// For each call that is done or proposed, agentd's key when it first came. By tool and arguments.
+    /// agentd's key at the first arrival of each call that is done or proposed, by tool and arguments.
     first_keys: HashMap<(String, String), Option<String>>,
     /// The tool of the last call, if that has failed and another try would only get the same failure.
     pub failed: Option<String>,
@@ -119,7 +119,7 @@ impl<'a> Calls<'a> {
     }
 }
 
-/// Another step of the workflow, or another item of a loop, may mean a second effect. A success would hide that it has none.
+/// Refuses a repeated call. Another workflow step or loop item may mean a second effect, and a success would hide that it has none.
 fn second_call(tool: &str, first: &str) -> CallToolResult {
     error(format!(
         "This workflow has already called {tool} with these arguments, and the same call has only one effect. For a second \

@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 pub const WORK: &str = "work";
 /// The worker writes these sections, or relies on their defaults.
 const OWN_SECTIONS: [&str; 4] = ["workflows", "store", "lifecycle", "a2a"];
-/// These give a workflow no outside service but a model. It lists what stays, since a new agentd can have new ways out.
+/// The settings that give a workflow no outside service but a model. It is an allow list, since a new agentd can have new ways out.
 const HARMLESS: [&str; 24] = [
     "agent",
     "context",

@@ -32,12 +32,12 @@ use crate::exact;
 
 /// The variable from which agentd reads the secret. It refuses a secret in its configuration.
 pub const SECRET_VARIABLE: &str = "QUORATE_TOOLS_SECRET";
-/// Longer than a supervisor lets a program live after SIGTERM.
+/// The time to wait for a stop. It is longer than a supervisor lets a program live after SIGTERM.
 const STOP_TIME: Duration = Duration::from_secs(5);
 const REQUEST_BYTES_MAX: usize = 4 << 20;
 
 pub struct WorkflowCall {
-    /// `SERVER/TOOL`.
+    /// The tool, as `SERVER/TOOL`.
     pub tool: String,
     pub arguments: Value,
     /// agentd's own idempotency key. It is the same for all retries of a step of the workflow.

@@ -30,7 +30,7 @@ use crate::tools::{Caller, Toolbox};
 const CONFIG_FILE: &str = "agentd.json";
 const CHECK_TIMEOUT: Duration = Duration::from_mins(1);
 const MAX_DEPTH: usize = 128;
-/// With these words, agentd says that its configuration lacks a service. They only choose the note.
+/// The phrases with which agentd says that its configuration lacks a service. They only choose the note.
 const UNDECLARED: [&str; 4] = ["is not declared under", "is not connected", "security.egress is", "http.endpoints"];
 const LIMITED: &str = "The bindings limit the tools of this process, so its workflow can call only the MCP servers of --mcp-config.\n\
     The servers and HTTP endpoints in the configuration of agentd are left out, since their calls would bypass the journal.";
@@ -41,14 +41,14 @@ pub struct Agentd {
     test: Value,
     variables: Vec<(String, OsString)>,
     allow_private: bool,
-    /// `None` with `--agentd-unconfined`.
+    /// The paths that agentd may read in its sandbox. `None` with `--agentd-unconfined`.
     readable: Option<Vec<PathBuf>>,
 }
 
 /// What one run of agentd needs.
 struct Launch<'a> {
     config: Value,
-    /// That of the endpoint.
+    /// The endpoint's secret.
     secret: &'a str,
     folder: &'a Path,
 }

@@ -15,7 +15,7 @@ use sha2::{Digest, Sha256};
 use crate::exact;
 use crate::tools::{Content, Tool};
 
-/// Cursor allows 60 characters and others 64, with their own prefix.
+/// Maximum length of a tool's name. Cursor allows 60 characters and others 64, with their own prefix.
 const NAME_CHARS: usize = 48;
 const HASH_CHARS: usize = 6;
 /// The parts of a definition that agents get.
@@ -40,11 +40,11 @@ struct Entry {
 
 #[derive(Default)]
 pub struct Accepted {
-    /// By the name that agents use.
+    /// The tools, by the name that agents use.
     pub tools: BTreeMap<String, Tool>,
-    /// By server.
+    /// The instructions of each tool server, by its name.
     pub instructions: BTreeMap<String, String>,
-    /// By server.
+    /// The prompts and resources of each tool server, by its name.
     pub content: BTreeMap<String, Content>,
 }
 
@@ -65,7 +65,7 @@ pub fn changes(old: &Tool, new: &Tool) -> Vec<(&'static str, Value, Value)> {
 }
 
 impl Accepted {
-    /// `None` if there is no such file.
+    /// Reads the file of accepted tools, or returns `None` if it does not exist.
     pub fn read(file: &Path) -> anyhow::Result<Option<Self>> {
         let text = match std::fs::read_to_string(file) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
@@ -89,7 +89,6 @@ impl Accepted {
         Ok(Self { tools, instructions: file.instructions, content: file.content })
     }
 
-    /// The text of the file.
     pub fn to_json(&self) -> anyhow::Result<String> {
         let entry = |tool: &Tool| Entry { server: tool.server.clone(), definition: parts(tool) };
         let tools = self.tools.iter().map(|(name, tool)| (name.clone(), entry(tool))).collect();

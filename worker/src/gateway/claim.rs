@@ -26,7 +26,7 @@ const CHECK_AGE_MAX: Duration = Duration::from_secs(5);
 
 pub struct Claim<'a> {
     gateway: &'a Gateway,
-    /// `None` for the gateway's own claim.
+    /// The agent that holds the claim, or `None` for the gateway's own claim.
     agent: Option<&'a Agent>,
     pub place: Place,
     pub process: String,
@@ -42,7 +42,7 @@ pub struct Claim<'a> {
 
 struct Lease {
     token: String,
-    /// By this machine's clock, and never later than by the cluster's.
+    /// The lease's end by this machine's clock. It is never later than by the cluster's.
     ends: Instant,
     /// The claim was current at this time, or later.
     checked_at: Instant,
@@ -100,7 +100,7 @@ impl<'a> Claim<'a> {
         other.map_or(Ok(()), |call| session.check_write_after(&call.request_id, &tool.server, self.asked_at))
     }
 
-    /// The latest first.
+    /// Returns the calls that were sent in this claim, latest first.
     async fn sent_calls(&self) -> Result<Vec<SentCall>, CallError> {
         let question = json!({ "token": self.lease.lock().await.token, "calls": true });
         match self.gateway.cluster.read::<CurrentClaim>(self.agent, "quorate_claimed", question, SHORT_TIMEOUT).await {

@@ -26,9 +26,9 @@ use crate::tools::ProgressSender;
 use crate::{exact, transport, views};
 
 pub const METADATA: &str = "/.well-known/oauth-protected-resource/mcp";
-/// For a request on which an agent waits. Some clients give up after five seconds.
+/// Time limit for a request on which an agent waits. Some clients give up after five seconds.
 pub const SHORT_TIMEOUT: Duration = Duration::from_secs(4);
-/// A submission can wait for a check by a model.
+/// Time limit of a forwarded call. A submission can wait for a check by a model.
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(45);
 const FIRST_PAUSE: Duration = Duration::from_millis(25);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
@@ -36,9 +36,9 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 /// The sender of one request to the gateway.
 pub struct Agent {
     pub authorization: HeaderValue,
-    /// Set if the cluster has refused the token. The client gets this answer, so that it signs in again.
+    /// The cluster's refusal of the token, if any. The client gets this answer, so that it signs in again.
     pub denial: OnceLock<Denial>,
-    /// Set if the client asks for progress.
+    /// The sender of progress notifications, if the client asks for them.
     pub progress: OnceLock<ProgressSender>,
 }
 

@@ -13,7 +13,7 @@ use super::tools::LIST_TTL_MS;
 use crate::replies;
 use crate::tools::{Content, Tool};
 
-/// No tool server may answer in place of the cluster.
+/// The URI schemes of the cluster's resources, for which no tool server may answer.
 const CLUSTER_SCHEMES: [&str; 7] = ["actions", "context", "file-inputs", "inputs", "journal", "run", "work"];
 /// The tools that stand for these requests in the bindings.
 const GET_PROMPT: &str = "prompts.get";
@@ -47,7 +47,7 @@ fn extend_list(result: &mut Value, key: &str, items: impl Iterator<Item = Value>
 }
 
 impl Gateway {
-    /// Without `--hold`, no bindings say who may read.
+    /// Returns the content of the tool servers. It is empty without `--hold`, since no bindings then say who may read.
     fn content(&self) -> impl Iterator<Item = (&String, &Content)> {
         self.accepted.content.iter().filter(|_| self.args.hold.is_some())
     }
@@ -83,7 +83,7 @@ impl Gateway {
         }
     }
 
-    /// If not, the cluster does.
+    /// Whether the gateway serves this resource. Otherwise the cluster does.
     pub(super) fn answers_for_resource(&self, uri: &str) -> bool {
         self.args.hold.is_some() && uri.split_once(':').is_some_and(|(scheme, _)| !CLUSTER_SCHEMES.contains(&scheme))
     }
@@ -131,7 +131,7 @@ impl Gateway {
         Ok(result)
     }
 
-    /// Also returns its server.
+    /// Finds a prompt by name, and returns it with its server.
     fn find_prompt(&self, name: &str) -> Result<(&String, &Prompt), ErrorData> {
         let found = self.content().find_map(|(server, content)| {
             Some((server, content.prompts.iter().find(|prompt| prompt_name(server, prompt) == name)?))
@@ -158,7 +158,7 @@ impl Gateway {
         Ok(CompleteResult::new(slot.connection().complete(request).await?.completion))
     }
 
-    /// For the bindings, the request is a call of the tool `SERVER/NAME`.
+    /// Reserves a connection for a request for content. For the bindings, the request is a call of the tool `SERVER/NAME`.
     async fn reserve_content(&self, agent: &Agent, server: &str, name: &'static str) -> Result<Slot<'_>, ErrorData> {
         let refusal = |reason: String| ErrorData::internal_error(reason, None);
         let tool =

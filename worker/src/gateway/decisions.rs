@@ -7,13 +7,13 @@ use serde_json::Value;
 
 use crate::{exact, views};
 
-/// Some clients show only the structured content of an answer, so that gets the notice in this field.
+/// The field of structured content that gets the notice, since some clients show only that content.
 const NOTICE_FIELD: &str = "quorate_notice";
 
 #[derive(Clone)]
 struct Correction {
     pointer: String,
-    /// The agent's value.
+    /// The value that the agent proposed.
     from: Value,
     to: Value,
 }
@@ -21,7 +21,7 @@ struct Correction {
 #[derive(Clone, Default)]
 pub struct Decisions {
     corrections: Vec<Correction>,
-    /// Of corrections and approvals.
+    /// The notes of corrections and approvals.
     notes: Vec<String>,
 }
 

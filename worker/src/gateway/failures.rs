@@ -13,9 +13,9 @@ use super::held_call::State;
 use super::history::Listed;
 use crate::server::CallError;
 
-/// Further failed calls of one agent count for `--max-held`, since each new call lists all open ones.
+/// The number of one agent's failed calls that do not count for `--max-held`. Further ones do, since each new call lists all open ones.
 const UNCOUNTED_MAX: usize = 500;
-/// A full cache is emptied.
+/// Maximum size of the cache. A full cache is emptied.
 const CACHED_MAX: usize = 50_000;
 const CONCURRENT_READS: usize = 8;
 
@@ -24,7 +24,7 @@ struct Entry {
     has_failed: bool,
 }
 
-/// By run id.
+/// What is known about failed held calls, by run id.
 #[derive(Default)]
 pub struct FailureCache(Mutex<HashMap<String, Entry>>);
 

@@ -7,7 +7,7 @@ use super::held_call::APPROVE;
 use super::review::{likely_secrets, rule_of};
 use crate::tools::{Tool, matches_any};
 
-/// The gateway of `quorate dev` has this identity, too.
+/// The gateway's default identity, which that of `quorate dev` also has.
 const DEFAULT_IDENTITY: &str = "key:gateway";
 
 const PROCESS: &str = include_str!("PROCESS.template.md");
@@ -89,7 +89,7 @@ impl FolderArgs {
         Ok(())
     }
 
-    /// One for each group. The first is that of `--approvers`.
+    /// Returns one approval for each group. The first is that of `--approvers`.
     fn approvals(&self) -> Vec<Approval<'_>> {
         let mut all = vec![Approval { step: APPROVE.to_owned(), role: "approver".to_owned(), group: &self.approvers }];
         for Approvers { group, .. } in &self.approvers_of {

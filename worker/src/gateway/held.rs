@@ -28,11 +28,11 @@ use crate::views;
 /// The cluster's limit for an action.
 const ARGUMENTS_BYTES_MAX: usize = 64 << 10;
 const DEPTH_MAX: usize = 64;
-/// When many agents read at once, a late answer is better than a refusal.
+/// Time limit for checking a read. When many agents read at once, a late answer is better than a refusal.
 const READ_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 const FIRST_POLL: Duration = Duration::from_millis(15);
 const LONGEST_POLL: Duration = Duration::from_secs(1);
-/// Without progress, many clients and proxies give up after a minute.
+/// The longest wait without progress notifications. Many clients and proxies give up after a minute.
 const SILENT_WAIT_MAX: Duration = Duration::from_secs(50);
 const WAIT_MAX: Duration = Duration::from_mins(10);
 const UNCONFIRMED: &str = "The cluster has not confirmed this call yet, so it may or may not be held. Call it again with the same \
@@ -46,7 +46,7 @@ pub struct CallOptions {
     pub accepts_task: bool,
 }
 
-/// `None` if the arguments are beyond the limits of the cluster. `48.0` and `48` are the same number.
+/// Hashes a call, or returns `None` if its arguments are beyond the cluster's limits. `48.0` and `48` are the same number.
 pub fn digest(agent: &str, tool: &str, arguments: &Value) -> Option<String> {
     let call = json::parse(exact::to_string(&json!([agent, tool, arguments])).as_bytes(), DEPTH_MAX).ok()?;
     Some(agentprocess::hex(&Sha256::digest(json::canonical(&call))[..16]))
@@ -148,7 +148,7 @@ impl Gateway {
         answer
     }
 
-    /// If a held call cannot name its session, it is made on the main connection. So the reads must use that one, too.
+    /// Returns the session for a read without a claim. If held calls cannot name one, they use the main connection, so reads must too.
     fn session_without_claim(&self, checked: &CheckedCall, tool: &Tool) -> Result<Option<Arc<Session>>, String> {
         if has_sessions(checked) { self.pool.session_of(&checked.agent, tool) } else { Ok(None) }
     }
@@ -199,7 +199,7 @@ impl Gateway {
         self.answer_of(&call, &runs_url, Repeat::No)
     }
 
-    /// For an id that an agent names. Also returns the start of the URL of its page.
+    /// Finds the held call with an id that an agent names. Also returns the start of its page's URL.
     pub(super) async fn find_call(&self, agent: &Agent, id: &str) -> Result<(HeldCall, String), CallError> {
         let process = self.args.hold.as_deref().unwrap_or_default();
         let about = self.cluster.check_call(Some(agent), json!({ "process": process }), SHORT_TIMEOUT);

@@ -25,14 +25,14 @@ pub const DONE: &str = "done";
 pub const REFUSED: &str = "refused";
 pub const SESSION_RECORDED: &str = "session_recorded";
 pub const NOT_MADE: &str = "not_made";
-/// Runs have it in their inputs, and other replicas look for it there. So it never changes.
+/// The prefix of a repeated call's title. Runs have it in their inputs, and other replicas look for it there, so it never changes.
 pub const SECOND_TIME: &str = "Second time: ";
 const NOTE_CHARS: usize = 500;
 
 #[derive(Clone, Copy, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum State {
-    /// For a person.
+    /// The call waits for a person.
     Waiting,
     Running,
     Done,
@@ -40,7 +40,7 @@ pub enum State {
     Failed,
     Rejected,
     Refused,
-    /// By its agent.
+    /// The call's agent has withdrawn it.
     Withdrawn,
     NotMade,
     /// The run has ended after the call began.
@@ -69,7 +69,7 @@ pub enum Repeat {
     Retry,
     /// The call is still open, and others have come since. The agent may mean a retry or a second call.
     Ambiguous,
-    /// The same, since it has asked with another order of keys.
+    /// Like `Ambiguous`, because the agent has asked with another order of keys.
     Reordered,
 }
 
@@ -97,7 +97,7 @@ pub struct HeldCall {
     inputs: Box<HeldCallInputs>,
     /// By the id of the step.
     records: OrderedMap<Record>,
-    /// Only of a call that [has a problem](Self::has_problem).
+    /// The action, only for a call that [has a problem](Self::has_problem).
     action: Option<Box<Action>>,
     pub decisions: Decisions,
 }
@@ -110,7 +110,7 @@ impl HeldCall {
         Self { view: view.into(), inputs: inputs.into(), records, action: None, decisions: Decisions::default() }
     }
 
-    /// Takes the resource `actions://RUN`.
+    /// Updates the call from the resource `actions://RUN`.
     pub fn set_actions(&mut self, actions: &Actions) {
         self.action = actions.actions.first().filter(|_| self.has_problem()).cloned().map(Box::new);
         self.decisions = Decisions::new(actions, self.records());
@@ -153,7 +153,7 @@ impl HeldCall {
         self.is_action_unsent() && own.is_some() && own != present_session
     }
 
-    /// In RFC 3339, so that texts compare as times do.
+    /// Returns the time of the last change in RFC 3339, so that texts compare as times do.
     pub fn updated_at(&self) -> &str {
         &self.view.run.updated_at
     }
@@ -236,7 +236,7 @@ impl HeldCall {
         }
     }
 
-    /// For the approver of the next run with the same call: the start of its title, and a sentence. Each replica must find the same words.
+    /// Returns a title prefix and a sentence for the approver of the next run with the same call. Each replica must find the same words.
     pub fn for_approver(&self) -> (&'static str, String) {
         let at = self.ended().map_or(&self.view.run.started_at, |ended| &ended.at);
         let at = at.get(..16).unwrap_or_default().replace('T', " ");
@@ -302,7 +302,7 @@ impl HeldCall {
         answer
     }
 
-    /// `None` unless the tool has answered with more than a text.
+    /// Returns the tool's stored answer, or `None` unless it has more than a text.
     fn answer_of_tool(&self) -> Option<CallToolResult> {
         if self.state() == State::Failed {
             return stored_answer::read_error(self.action.as_ref()?.result.as_deref()?);
@@ -310,7 +310,7 @@ impl HeldCall {
         stored_answer::from_json(self.output(CONTENT)?)
     }
 
-    /// `None` unless it is open.
+    /// Explains why the call is not done yet. `None` unless it is open.
     pub fn waiting_reason(&self) -> Option<&'static str> {
         let reason = if self.state() == State::Running {
             "the gateway is working on this call, or waits for your earlier calls"

@@ -14,15 +14,15 @@ use super::held_call::{NOT_MADE, Order, REFUSED};
 use crate::server::{CallError, invalid_result};
 use crate::views;
 
-/// Most searches end within the first page.
+/// The size of the first page of calls. Most searches end within it.
 const FIRST_PAGE_CALLS: usize = 10;
 const PAGE_CALLS: usize = 100;
 /// Limits the search for runs that have started since the first page was read.
 const SUCCESSORS_MAX: usize = 4;
-/// Enough for the largest `--max-held` with the largest arguments.
+/// Maximum number of pages of open calls. It is enough for the largest `--max-held` with the largest arguments.
 const OPEN_PAGES_MAX: usize = 50;
 
-/// In the order of a new run's states, so that a search misses none that moves on meanwhile.
+/// The open states, in the order in which a new run has them, so that a search misses none that moves on meanwhile.
 pub const OPEN_STATES: [&str; 2] = ["active", "waiting"];
 
 /// The run of a held call in a list. Its arguments can be large, so they are not kept.
@@ -68,9 +68,9 @@ impl Page {
 
 pub struct History<'a> {
     pub gateway: &'a Gateway,
-    /// In whose name the cluster is asked. `None` for the gateway's own.
+    /// The agent in whose name the cluster is asked. `None` for the gateway itself.
     pub reader: Option<&'a Agent>,
-    /// Only the runs with these inputs.
+    /// The inputs that the listed runs must have.
     pub inputs: Value,
 }
 
@@ -125,7 +125,7 @@ impl History<'_> {
         Err(CallError::Unavailable("a shard does not answer".to_owned()))
     }
 
-    /// By id.
+    /// Returns the open calls, by id.
     pub async fn open(&self) -> Result<BTreeMap<String, Listed>, CallError> {
         let mut open = BTreeMap::new();
         for state in OPEN_STATES {

@@ -31,9 +31,9 @@ use crate::views;
 const ROUNDS_MAX: usize = 3;
 /// A rule that has refused a call may be changed at any moment, so a repeat gets the refusal only for this long.
 const REFUSAL_WINDOW: Duration = Duration::from_secs(10);
-/// For the search of the agent's last other write, while the agent waits.
+/// Maximum number of pages searched for the agent's last other write, while the agent waits.
 const PAGES_MAX: usize = 2;
-/// So many of the agent's latest calls are searched for one that a person has corrected to the same arguments.
+/// The number of the agent's latest calls that are searched for one that a person has corrected to the same arguments.
 const CORRECTED_MAX: usize = 10;
 
 /// One request to hold a call.
@@ -56,7 +56,7 @@ pub struct Holding<'a> {
 enum Meaning {
     Repeat(Repeat),
     New,
-    /// It may double an effect, so it needs the approval whatever the rules say.
+    /// The call may double an effect, so it needs the approval whatever the rules say.
     SecondCall,
 }
 

@@ -29,7 +29,7 @@ use crate::exact;
 use crate::log::shorten;
 use crate::replies;
 
-/// An upload of 10 MiB fits.
+/// Maximum size of a request body. An upload of 10 MiB fits.
 const BODY_BYTES_MAX: usize = 16 << 20;
 const CALL_BYTES_MAX: usize = 1 << 20;
 /// A larger body is read only after its token has been checked, and counts against the next limit.
@@ -126,7 +126,7 @@ fn unavailable(reason: &str) -> Response {
         .into_response()
 }
 
-/// Such as `?tools=none`, or nothing. The metadata must name the resource exactly as its client does (RFC 9728, 3.3).
+/// Returns a query such as `?tools=none`, or nothing. The metadata must name the resource exactly as its client does (RFC 9728, 3.3).
 fn resource_query(uri: &Uri) -> &'static str {
     let queries = ["?tools=all", "?tools=none", "?tools=steps"];
     queries.into_iter().find(|query| query.strip_prefix('?') == uri.query()).unwrap_or_default()

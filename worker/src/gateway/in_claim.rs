@@ -15,7 +15,7 @@ use crate::exact;
 use crate::replies;
 use crate::tools::{Call, CallResult, Called, Caller, Holder, OpenAction, Outcome, Tool};
 
-/// Between two looks at a call that another request is making.
+/// The pause between two checks of a call that another request is making.
 const RUNNING_PAUSE: Duration = Duration::from_millis(250);
 const STILL_RUNNING: &str = "Not done yet: the same call is running, and is not made twice. Call it again for its result. \
     If it never ends, escalate the step.";

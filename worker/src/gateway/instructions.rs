@@ -6,7 +6,7 @@ const ABOUT_CALLS: &str = "You are connected through a gateway, which has the co
     If an answer says “Not done yet”, the call has not happened: follow that answer, and do not look for another way to the same effect.";
 const ABOUT_CLAIMS: &str =
     "While you work on a claimed step, pass its latest token to each of the company's tools as quorate_claim.";
-/// Claude Code reads this many of each server, and a gateway is one server.
+/// The number of characters of instructions that Claude Code reads of each server. A gateway is one server.
 const READ_CHARS_MAX: usize = 4096;
 
 /// `about_steps` is the text of the cluster, if the agent gets the tools of the protocol.

@@ -19,9 +19,9 @@ const MASK: &str = "[secret]";
 pub struct Labels<'a> {
     tool: &'a Tool,
     arguments: &'a Value,
-    /// Their values, the longest first.
+    /// The values of the secret arguments, the longest first.
     secrets: Vec<String>,
-    /// Pointers.
+    /// The pointers of the arguments that an approver may correct.
     correctable: Vec<String>,
 }
 
@@ -67,7 +67,7 @@ impl Gateway {
 }
 
 impl Labels<'_> {
-    /// Such as `write_file notes.txt`. A value is there as it is, or not at all. A name never changes, so it has no correctable value.
+    /// Names the run, such as `write_file notes.txt`. It has only unchanged values, and no correctable one, since a name never changes.
     pub fn run_name(&self) -> String {
         let schema = &self.tool.definition.input_schema;
         let required = schema.get("required").and_then(Value::as_array);

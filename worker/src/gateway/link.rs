@@ -23,7 +23,7 @@ use crate::tools::{Tool, ToolServer, Toolbox};
 use crate::transport;
 
 const COMPARE_INTERVAL: Duration = Duration::from_secs(30);
-/// However many calls fail.
+/// The shortest interval between comparisons, however many calls fail.
 const SHORTEST_COMPARE_INTERVAL: Duration = Duration::from_secs(1);
 /// How soon the end of a server's program is noticed without a call.
 const CLOSED_INTERVAL: Duration = Duration::from_secs(1);
@@ -41,13 +41,13 @@ pub struct Link {
     accepted: Vec<Tool>,
     toolbox: Arc<Toolbox>,
     children: Children,
-    /// Of the main connection, or of the latest try to make it.
+    /// The destination of the main connection, or of the latest try to make it.
     pub destination: watch::Sender<Option<String>>,
     may_keep_state: AtomicBool,
     needs_login: AtomicBool,
 }
 
-/// Of the main connection.
+/// The state of the main connection to a tool server.
 #[derive(Clone)]
 pub enum State {
     Connecting,

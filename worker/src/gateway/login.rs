@@ -104,7 +104,7 @@ impl GatewayLoginArgs {
     }
 }
 
-/// From the browser and from standard input.
+/// Receives redirect URLs from the browser and from standard input.
 fn receive_addresses(listener: TcpListener) -> mpsc::Receiver<String> {
     let (from_browser, addresses) = mpsc::channel(1);
     let from_terminal = from_browser.clone();

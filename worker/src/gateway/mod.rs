@@ -71,12 +71,12 @@ use crate::tools::{Toolbox, matches_any, schema};
 
 /// After this time, an agent is told that its call is not done yet. The promise is three seconds.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(2700);
-/// For the programs of the tool servers to end.
+/// Time limit for the programs of the tool servers to end.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub struct Gateway {
     args: GatewayArgs,
-    /// Without `/mcp`.
+    /// The gateway's public URL, without `/mcp`.
     public_url: String,
     cluster: Cluster,
     accepted: Accepted,
@@ -93,7 +93,7 @@ pub struct Gateway {
     /// The calls and steps that a stop waits for.
     calls: TaskTracker,
     stopping: CancellationToken,
-    /// The same as `stopping`, for [`Caller`](crate::tools::Caller).
+    /// A copy of `stopping` as a flag, for [`Caller`](crate::tools::Caller).
     is_stopping: AtomicBool,
 }
 
@@ -139,7 +139,7 @@ impl Gateway {
         Ok(gateway)
     }
 
-    /// From now on it is not ready, takes no step, and begins no action. Waits and subscriptions end.
+    /// Begins the shutdown: the gateway is not ready, takes no step, and begins no action. Waits and subscriptions end.
     pub fn begin_stop(&self) {
         self.is_stopping.store(true, Ordering::Relaxed);
         self.stopping.cancel();

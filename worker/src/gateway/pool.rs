@@ -20,11 +20,11 @@ use super::sessions::{Connected, Session};
 use crate::log::log;
 use crate::tools::{CallResult, Connection, Liveness, Outcome, ProgressSender, Tool, Toolbox};
 
-/// For a main connection that is being made, and for a free slot.
+/// Time limit for a main connection that is being made, and for a free slot.
 const RESERVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A read waits longer for its slot, since no claim or lease depends on its start.
 const READ_QUEUE_TIMEOUT: Duration = Duration::from_secs(30);
-/// For all servers at the gateway's start, and for a new session.
+/// Time limit for all servers at the gateway's start, and for a new session.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub struct Pool {
@@ -98,7 +98,7 @@ impl Pool {
         Tool { destination: self.link(tool).ok().and_then(|link| link.destination.borrow().clone()), ..tool.clone() }
     }
 
-    /// `None` if the tool's server keeps no state.
+    /// Returns the agent's session with the tool's server, or `None` if that server keeps no state.
     pub fn session_of(&self, agent: &str, tool: &Tool) -> Result<Option<Arc<Session>>, String> {
         let link = self.link(tool)?;
         let is_full = || format!("The tool server {} has sessions with too many agents.", tool.server);
@@ -113,12 +113,12 @@ impl Pool {
         self.links.values().filter(|link| link.may_keep_state()).map(|link| link.name.as_str()).collect()
     }
 
-    /// Without a session, the call gets the main connection.
+    /// Reserves a slot for a call. Without a session, the call gets the main connection.
     pub async fn reserve(&self, tool: &Tool, session: Option<&Session>) -> Result<Slot<'_>, String> {
         self.reserve_within(RESERVE_TIMEOUT, tool, session).await
     }
 
-    /// For a read without a claim.
+    /// Reserves a slot for a read without a claim.
     pub async fn reserve_read(&self, tool: &Tool, session: Option<&Session>) -> Result<Slot<'_>, String> {
         self.reserve_within(READ_QUEUE_TIMEOUT, tool, session).await
     }
@@ -158,7 +158,7 @@ impl Pool {
         }
     }
 
-    /// One line for each.
+    /// Returns one line for each tool server with a problem.
     pub fn problems(&self) -> Vec<String> {
         self.links.values().filter_map(|link| link.problem()).collect()
     }

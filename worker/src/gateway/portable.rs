@@ -5,7 +5,7 @@
 
 use serde_json::{Map, Value, json};
 
-/// It is not `{}`, which Python code can take for `false`.
+/// Returns a schema that allows any value. It is not `{}`, which Python code can take for `false`.
 fn any_value() -> Value {
     json!({ "description": "Any value." })
 }

@@ -15,7 +15,7 @@ use super::cluster::Agent;
 use crate::tools::{Progress, ProgressSender};
 
 const QUEUE_LENGTH: usize = 64;
-/// One client gives up after five seconds.
+/// The interval of progress notifications. One client gives up after five seconds.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(4);
 
 /// Marks a request whose client reads event streams.

@@ -129,7 +129,7 @@ fn print_content_changes(old: &Accepted, new: &Accepted) -> usize {
     count
 }
 
-/// Returns the number of differences.
+/// Prints how the tools have changed, and returns the number of differences.
 pub fn print_changes(old: &Accepted, new: &Accepted) -> usize {
     let mut count = 0;
     for (name, tool) in &new.tools {

@@ -14,7 +14,7 @@ use uuid::Uuid;
 
 use crate::tools::{Connection, ToolServer};
 
-/// Each can be a running program.
+/// Maximum number of sessions, each of which can be a running program.
 const SESSIONS_MAX: usize = 256;
 /// A session remembers this many warnings to claims.
 const WARNINGS_MAX: usize = 256;
@@ -61,7 +61,7 @@ impl Connected {
 
 pub struct Session {
     pub id: String,
-    /// Set by the first call that is sent.
+    /// The session's connection, made by the first call that is sent.
     pub connected: OnceCell<Arc<Connected>>,
     /// Locked while the session is being recorded in the cluster.
     pub recording: tokio::sync::Mutex<()>,
@@ -148,7 +148,7 @@ fn warning(server: &str) -> String {
     )
 }
 
-/// By agent.
+/// The sessions with one tool server, by agent.
 #[derive(Default)]
 pub struct Sessions(Mutex<HashMap<String, Arc<Session>>>);
 
@@ -160,7 +160,7 @@ impl Sessions {
         sessions
     }
 
-    /// `None` if the agent has none, and there is no room for it.
+    /// Returns the agent's session, starting it if needed. `None` if the agent has none, and there is no room for it.
     pub fn find_or_start(&self, agent: &str) -> Option<Arc<Session>> {
         let mut sessions = self.current();
         if sessions.len() >= SESSIONS_MAX && !sessions.contains_key(agent) {

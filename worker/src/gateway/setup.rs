@@ -12,7 +12,7 @@ use super::review::{likely_secrets, only_reads, print, print_changes};
 use crate::child::Children;
 use crate::tools::{Connection, Content, Tool, Toolbox};
 
-/// Prompts, resources and templates of one server. An owner has to review them.
+/// Maximum number of prompts, resources and templates of one server. An owner has to review them.
 const CONTENT_MAX: usize = 1000;
 
 #[derive(clap::Args)]

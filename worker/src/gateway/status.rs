@@ -110,7 +110,7 @@ impl Gateway {
         }
     }
 
-    /// For the port of agents. The answers have no details, since anyone can ask.
+    /// Returns the health probes for the port of agents. The answers have no details, since anyone can ask.
     pub fn probe_router(self: &Arc<Self>) -> Router {
         let ready = async |State(gateway): State<Arc<Self>>| {
             let (status, _) = gateway.readiness();

@@ -28,7 +28,7 @@ use crate::server::{CALL_TIMEOUT, CallError, request_id};
 use crate::tools::{Call, CallResult, Called, Caller, Holder, Outcome};
 use crate::{verdict, views};
 
-/// The limits of the tool servers apply, too.
+/// Maximum number of concurrent steps. The limits of the tool servers apply, too.
 const STEPS_MAX: usize = 1000;
 /// The steps that wait within their claims must leave room for those that they wait for.
 pub const WAITING_STEPS_MAX: usize = STEPS_MAX / 2;
@@ -40,9 +40,9 @@ const TAKE_TIMEOUT: Duration = Duration::from_mins(1);
 const FAILURE_PAUSE: Duration = Duration::from_secs(1);
 /// The limit of the protocol.
 const SUMMARY_CHARS: usize = 2000;
-/// Half of the default limit for the data of a run.
+/// Maximum size of a stored answer: half of the default limit for the data of a run.
 const CONTENT_BYTES_MAX: usize = 512 << 10;
-/// For a run whose data have no room for more.
+/// The size to which a result is cut if the run's data has no room for more.
 const SHORT_RESULT_BYTES: usize = 1024;
 
 impl Gateway {

@@ -13,7 +13,7 @@ use crate::{exact, replies};
 pub const BYTES_MAX: usize = 64 << 10;
 const CUT_NOTE: &str = "\n[The result is cut off.]";
 
-/// `None` if a text says it all.
+/// Encodes a tool's answer as JSON, or returns `None` if a plain text says it all.
 pub fn to_json(answer: &CallToolResult) -> Option<String> {
     let text = answer.content.first().and_then(|block| block.as_text());
     let is_plain = text.is_some_and(|block| json!(replies::text(&block.text).content) == json!(answer.content));
@@ -39,7 +39,7 @@ pub fn keep_error(result: &mut CallResult) {
     }
 }
 
-/// `None` if the recorded result is a plain text.
+/// Decodes a recorded error result, or returns `None` if it is a plain text.
 pub fn read_error(recorded: &str) -> Option<CallToolResult> {
     from_json(recorded).filter(|answer| answer.is_error == Some(true))
 }

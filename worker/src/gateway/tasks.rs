@@ -19,7 +19,7 @@ fn task_of(call: &HeldCall, runs_url: &str) -> Task {
     task.with_poll_interval_ms(POLL_INTERVAL_MS)
 }
 
-/// For a call that is open.
+/// Returns the MCP task for a held call that is open.
 pub fn created(call: &HeldCall, runs_url: &str) -> CreateTaskResult {
     CreateTaskResult::new(task_of(call, runs_url))
 }

@@ -31,9 +31,9 @@ const WITHDRAW_CALL: &str = "withdraw_call";
 const WAIT: &str = "wait_for_call";
 const MAKE: &str = "make_actions";
 const WITHDRAW: &str = "withdraw_action";
-/// With `?tools=none`, the list has no tool of the protocol. That saves tokens for an agent that does no steps.
+/// The query that leaves the protocol's tools out of the list. That saves tokens for an agent that does no steps.
 const WITHOUT_STEPS: &str = "tools=none";
-/// One client gives up after five seconds.
+/// The default time to wait, in seconds. One client gives up after five.
 const WAIT_DEFAULT_S: u64 = 4;
 pub const LIST_TTL_MS: u64 = 60_000;
 
@@ -96,7 +96,7 @@ impl Gateway {
         all
     }
 
-    /// It has no output schema, since clients would check "not done yet" against it.
+    /// Returns a tool's definition for agents. It has no output schema, since clients would check "not done yet" against it.
     fn definition(&self, name: &str, tool: &Tool, has_steps: bool) -> Definition {
         let mut schema = (*tool.definition.input_schema).clone();
         schema.entry("type").or_insert("object".into());

@@ -23,9 +23,9 @@ use crate::server::CallError;
 use crate::tools::{Caller, OpenAction};
 use crate::{replies, verdict};
 
-/// Within the limit of the protocol.
+/// Maximum length of a note, within the limit of the protocol.
 pub const NOTE_CHARS: usize = 1500;
-/// For the search of the agent's last call that is done. That is about 1,000 calls.
+/// Maximum number of pages searched for the agent's last call that is done. That is about 1,000 calls.
 const PAGES_MAX: usize = 11;
 const FIRST_POLL: Duration = Duration::from_millis(25);
 const LONGEST_POLL: Duration = Duration::from_secs(2);
@@ -48,11 +48,10 @@ pub struct Turn<'a> {
 enum Earlier {
     Settled,
     Undecided(HeldCall),
-    /// It has not succeeded as asked, and neither the agent nor a person knew that when they decided on this call.
+    /// An earlier call has not succeeded as asked, and neither the agent nor a person knew that when they decided on this call.
     Unsuccessful(HeldCall),
 }
 
-/// The progress note of a step that waits.
 pub fn waiting_note(reason: &str) -> String {
     format!("Waiting: {}", shorten(reason, NOTE_CHARS).replace(char::is_control, " "))
 }
@@ -85,7 +84,7 @@ impl Turn<'_> {
         }
     }
 
-    /// `None` if any replica can make the call.
+    /// Returns the session in which the call must be made, or `None` if any replica can make it.
     async fn session(&self) -> Result<Option<Arc<Session>>, Failure> {
         let Some(id) = self.inputs.session.as_deref() else { return Ok(None) };
         if let Some(session) = self.gateway.pool.sessions().into_iter().find(|session| session.id == id) {

@@ -23,7 +23,7 @@ const WITHDRAWN: &str = "The agent has withdrawn the call.";
 const EXPIRY_INTERVAL: Duration = Duration::from_mins(10);
 
 impl Gateway {
-    /// In the name of the agent, or else of the gateway.
+    /// Cancels a run in the name of the agent, or else of the gateway.
     pub(super) async fn cancel_run(&self, agent: Option<&Agent>, id: &str, reason: &str) -> Result<(), CallError> {
         let arguments = json!({ "runId": id, "reason": reason, "requestId": request_id(id) });
         self.cluster.call(agent, "cancel", arguments, SHORT_TIMEOUT).await.map(drop)

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::files::Files;
 use super::reply;
 
-/// No context is this small. Some gateways report made-up counts.
+/// The smallest plausible size of a model's context. Some gateways report made-up counts.
 const TOKENS_MIN: u64 = 256;
 /// A smaller difference can come from another chat template, as when a gateway changes its provider.
 const MARGIN_TOKENS: u64 = 100;

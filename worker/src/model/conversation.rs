@@ -20,9 +20,9 @@ use crate::task::{Progress, Task, Usage};
 use crate::tools::{Called, Caller, Connections};
 
 const INSTRUCTIONS: &str = include_str!("instructions.md");
-/// For servers that report no usage.
+/// The estimated size of a token, for servers that report no usage.
 const BYTES_PER_TOKEN: usize = 4;
-/// The protocol's limit.
+/// The protocol's limit for the length of a summary.
 const SUMMARY_CHARS: usize = 2000;
 const SHORTER: &str = "Your answer was cut off at the limit of tokens. Think less, and answer much more briefly.";
 const CUT_OFF: &str = "The model's answer was cut off twice at its limit of tokens. Raise that limit with --model-param, or \
@@ -45,7 +45,7 @@ pub struct Conversation<'a> {
     was_cut_off: bool,
     /// Whether the system message has the whole task.
     is_pinned: bool,
-    /// Of the last request, as the server has counted them.
+    /// The input tokens of the last request, as the server counted them.
     last_input_tokens: u64,
     usage: Usage,
     /// `extensions.used` of the claim: what earlier claims have taken from the budgets.
@@ -80,7 +80,7 @@ impl<'a> Conversation<'a> {
         !self.pending.is_empty() || !self.usage.tools.is_empty()
     }
 
-    /// After a failed request to the model or to a tool, another call continues with that request.
+    /// Runs the conversation until the model answers. After a failed request to the model or a tool, the next call repeats that request.
     pub async fn execute(
         &mut self,
         task: &Task,
@@ -251,7 +251,7 @@ impl<'a> Conversation<'a> {
         }
     }
 
-    /// `None` means that the request was too long, and is now shorter.
+    /// Sends the conversation to the model. `None` means that the request was too long, and is now shorter.
     async fn send(&mut self, schemas: &Schemas, progress: &Progress) -> Result<Option<Value>, Failure> {
         let tools = self.functions.definitions.clone();
         let schemas = self.enforce.then_some(schemas);

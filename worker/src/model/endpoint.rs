@@ -16,7 +16,7 @@ const RESPONSE_BYTES_MAX: usize = 32 << 20;
 pub struct Endpoint {
     http: reqwest::Client,
     base_url: String,
-    /// Can be empty.
+    /// The API key, which can be empty.
     key: String,
 }
 

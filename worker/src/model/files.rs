@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use crate::log::shorten;
 use crate::task::EarlierFile;
 
-/// For all texts together, since each turn sends them again.
+/// Maximum length of all text files together, since each turn sends them again.
 const TEXT_CHARS: usize = 50_000;
-/// Further files are only counted.
+/// Maximum number of files that the model is told of. Further ones are only counted.
 const FILES_MAX: usize = 50;
 const NAME_CHARS: usize = 100;
 const PDF: &str = "application/pdf";
@@ -31,7 +31,7 @@ struct File {
 
 enum Content {
     Text(String),
-    /// A data URL.
+    /// An image, as a data URL.
     Image(String),
     Pdf(String),
     /// Why the model does not get it.

@@ -10,7 +10,7 @@ use crate::log::shorten;
 use crate::tools::{CallResult, Called, Outcome, Proposed, REFERENCE, Recorded, Replayed, Rules, Tool, matches_any};
 
 const RESULT_CHARS: usize = 50_000;
-/// Providers allow 64 characters. The rest is for a suffix that makes the name unique.
+/// Maximum length of a function's name. Providers allow 64 characters, and the rest is for a suffix that makes it unique.
 const NAME_CHARS: usize = 58;
 /// The names of tools have two underscores in a row, or are longer.
 pub const WITHDRAW: &str = "withdraw_action";
@@ -19,7 +19,7 @@ pub const ONLY_PROPOSES: &str = "In this step, a call of this tool that may chan
 
 #[derive(Default)]
 pub struct Functions {
-    /// By the name that the model uses. Only these can be called.
+    /// The tools, by the name that the model uses. Only these can be called.
     pub tools: BTreeMap<String, Tool>,
     /// The `tools` of a chat request. They lack the tools that the rules withhold.
     pub definitions: Vec<Value>,

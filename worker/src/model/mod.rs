@@ -36,7 +36,7 @@ use crate::tools::{Rules, Tool, Toolbox};
 
 /// Fields of a request that `--model-param` cannot set.
 const OWN_FIELDS: [&str; 5] = ["model", "messages", "stream", "tools", "tool_choice"];
-/// Some providers take no more.
+/// Maximum number of tools in a request. Some providers take no more.
 const TOOLS_MAX: usize = 128;
 
 pub struct Model {

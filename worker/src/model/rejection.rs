@@ -9,9 +9,9 @@ use serde_json::Value;
 use crate::log::shorten;
 
 const REASON_CHARS: usize = 500;
-/// Shorter keys are ordinary words.
+/// Minimum length of a key that is hidden. Shorter keys are ordinary words.
 const KEY_BYTES_MIN: usize = 6;
-/// A wrong header must not stop a step for days.
+/// The longest pause that a provider can ask for. A wrong header must not stop a step for days.
 const PAUSE_MAX: Duration = Duration::from_hours(1);
 const NO_CREDIT: [&str; 3] = ["insufficient_quota", "credit balance", "billing_hard_limit"];
 const TOO_LONG: [&str; 9] = [
@@ -45,7 +45,7 @@ pub enum Kind {
 #[derive(Debug)]
 pub struct Rejection {
     pub kind: Kind,
-    /// `None` without a response.
+    /// The HTTP status, or `None` without a response.
     pub status: Option<u16>,
     /// One short line without the key.
     pub reason: String,
@@ -110,7 +110,7 @@ impl fmt::Display for Rejection {
     }
 }
 
-/// Only the fields that explain. Others can repeat the request, with the data of a run.
+/// Extracts only the explaining fields of an error. Others can repeat the request, with the data of a run.
 fn reason(error: &Value) -> String {
     if let Some(text) = error.as_str() {
         return if text.starts_with('<') { String::new() } else { text.to_owned() };

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 use crate::answer::{Answer, Failure, parse_object};
 
 const AMBIGUOUS: &str = "the answer is ambiguous: it has a result and `escalate`. Send only one of them";
-/// Bounds the search in a text that is full of fences.
+/// Maximum number of code fences that are searched in a reply.
 const FENCES_MAX: usize = 100;
 
 /// The text of a message, without its reasoning. Mistral sends a list of parts.

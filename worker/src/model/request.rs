@@ -12,7 +12,7 @@ use crate::exact;
 #[derive(Clone, Copy)]
 pub struct Request<'a> {
     pub messages: &'a [Value],
-    /// They join the first message of the user.
+    /// The files, which are added to the user's first message.
     pub files: &'a Files,
     pub tools: &'a [Value],
     /// The server is to enforce the answer's schema, and call no tools.
@@ -68,7 +68,7 @@ fn adapt(fields: &mut Map<String, Value>, dialect: Dialect) -> Vec<Feature> {
     features.into_iter().filter(|(name, _)| fields.contains_key(*name)).map(|(_, feature)| feature).collect()
 }
 
-/// Without one, the model still has the schema in its instructions, and the process server checks the result.
+/// Returns the response format. Without one, the model still has the schema in its instructions, and the server checks the result.
 fn response_format(schemas: &Schemas, dialect: Dialect) -> Option<(Feature, Object)> {
     let (mut format, mut named) = (Object::new(), Object::new());
     named.set("name", "answer");

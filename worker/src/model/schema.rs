@@ -5,12 +5,12 @@
 
 use agentprocess::json::{self, Object, Value};
 
-/// Deeper than the declaration of a step can be.
+/// Maximum nesting depth of a schema. It is deeper than the declaration of a step can be.
 const DEPTH_MAX: usize = 200;
 
 pub struct Schemas {
     pub loose: Object,
-    /// For servers that enforce only closed objects whose properties are all required. `None` if the output is free-form.
+    /// The schema for servers that enforce only closed objects whose properties are all required. `None` if the output is free-form.
     pub strict: Option<Object>,
 }
 

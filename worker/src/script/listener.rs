@@ -12,7 +12,7 @@ use crate::child::Children;
 use crate::tools::{Call, CallResult, Called, Caller, Connections, Outcome, Proposed, Recorded, Replayed, Request};
 use crate::{exact, making};
 
-/// `EX_NOPERM` of sysexits.h.
+/// The exit status for a refused call: `EX_NOPERM` of sysexits.h.
 const REFUSED: u8 = 77;
 
 /// An abstract socket, since the path of a step's folder can be too long for one.
@@ -24,7 +24,7 @@ pub struct Listener<'a> {
     connections: Connections<'a>,
     /// What the calls have printed, in their order.
     outputs: Vec<Fingerprint>,
-    /// Set if the last call has failed, and another try would only get the same failure.
+    /// The last call, if it has failed and another try would only get the same failure.
     pub failed: Option<FailedCall>,
 }
 
@@ -102,7 +102,7 @@ impl<'a> Listener<'a> {
         self.list().await
     }
 
-    /// `None` if the call has no program, no MCP tool and no rule to propose it.
+    /// Makes or proposes a script's call. `None` if the call has no program, no MCP tool and no rule to propose it.
     async fn attempt(&mut self, call: ScriptCall, lines: &mut Lines) -> Result<Option<Called>, Failure> {
         let Self { caller, children, .. } = *self;
         let ScriptCall { tool, arguments, has_program, .. } = call;

@@ -15,7 +15,7 @@ use tokio::net::UnixStream;
 use crate::exact;
 use crate::tools::{CallResult, Request};
 
-/// Has the name of the socket.
+/// The environment variable with the name of the socket.
 pub const VARIABLE: &str = "QUORATE_JOURNAL";
 const LINE_BYTES_MAX: u64 = 64 << 20;
 
@@ -23,7 +23,7 @@ const LINE_BYTES_MAX: u64 = 64 << 20;
 pub enum Question {
     Call(ScriptCall),
     List,
-    /// Without a number, all proposals.
+    /// Withdraws the proposal with this number, or all proposals.
     Withdraw(Option<u32>),
     Make {
         has_program: bool,
@@ -52,7 +52,7 @@ pub struct Ending {
     pub status: u8,
     /// Stands in for the output of a program that has not run.
     pub output: String,
-    /// For standard error.
+    /// A note for standard error.
     pub note: Option<String>,
 }
 

@@ -21,7 +21,7 @@ use crate::folder;
 use crate::task::{EarlierFile, Task};
 use crate::tools::Caller;
 
-/// `EX_TEMPFAIL` of sysexits.h.
+/// The exit status for a temporary failure: `EX_TEMPFAIL` of sysexits.h.
 const TEMPORARY_FAILURE: i32 = 75;
 
 pub struct Script {
@@ -128,7 +128,7 @@ impl Script {
     }
 }
 
-/// Empty if the program has not written the file.
+/// Reads the program's result file. Empty if the program has not written it.
 async fn read_result(file: &Path, limit: u64) -> anyhow::Result<Vec<u8>> {
     let Ok(metadata) = file.metadata() else { return Ok(Vec::new()) };
     ensure!(metadata.is_file(), "not a regular file");

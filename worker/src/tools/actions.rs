@@ -19,7 +19,7 @@ use super::servers::Tool;
 use crate::answer::Failure;
 use crate::views;
 
-/// For the whole results of a claim. The server lists only the start of each.
+/// Maximum size of the whole results of a claim. The server lists only the start of each.
 const RESULTS_BYTES_MAX: usize = 1 << 20;
 const FIELDS_FOR_PAGES: [&str; 3] = [Action::SHOW, Action::HEADLINE, Action::NAMES];
 
@@ -39,7 +39,7 @@ impl ListedAction {
 }
 
 pub(super) struct Actions {
-    /// As `quorate_actions` lists them, for work without a server.
+    /// The proposals as `quorate_actions` lists them, for work without a server.
     proposals: Vec<ListedAction>,
     last_number: u32,
     open: VecDeque<OpenAction>,
@@ -67,7 +67,7 @@ impl Caller<'_> {
         self.actions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Without an answer of a server, the proposal gets the next number.
+    /// Records a proposal. Without an answer of a server, it gets the next number.
     pub(super) fn note_proposal(&self, call: &Call, proposed: Option<Proposed>) -> Called {
         let actions = &mut *self.actions();
         let proposed = proposed.unwrap_or(Proposed { action: actions.last_number + 1, is_done: false });
@@ -117,12 +117,12 @@ impl Caller<'_> {
         Ok(None)
     }
 
-    /// The same call twice is then two effects.
+    /// Starts a program's try, in which the same call twice is two effects.
     pub async fn start_program(&self) -> Result<(), Failure> {
         self.start_try(true).await
     }
 
-    /// The same call twice is then one effect, since agentd repeats calls by itself.
+    /// Starts a workflow's try, in which the same call twice is one effect, since agentd repeats calls by itself.
     pub async fn start_workflow(&self) -> Result<(), Failure> {
         self.start_try(false).await
     }
@@ -159,7 +159,7 @@ impl Caller<'_> {
         self.actions().last_answer.take()
     }
 
-    /// In their order. Only a live run has any.
+    /// Returns the open actions in their order. Only a live run has any.
     pub fn open_actions(&self) -> Vec<OpenAction> {
         self.actions().open.iter().filter(|_| self.is_live()).cloned().collect()
     }

@@ -23,7 +23,7 @@ pub enum Authorization {
 }
 
 impl Authorization {
-    /// `file` has the entry.
+    /// Returns the authorization of a tool server, whose entry is in `file`.
     pub fn of(server: &str, config: &ServerConfig, file: &Path, http: &reqwest::Client, tokens: &Tokens) -> Self {
         if let Some(grant) = config.grant.clone() {
             let secret = Secret::Fixed(grant.secret);
@@ -63,7 +63,7 @@ impl Authorization {
         format!("the token lacks the scope {scope} (to add it, {fix})")
     }
 
-    /// After status 401: forgets the token, and returns the error to report.
+    /// Handles status 401: forgets the token, and returns the error to report.
     pub async fn refused(&self, token: Option<&str>, error: HttpError) -> HttpError {
         match (self, token) {
             (Self::Client { credentials, .. }, Some(token)) => {

@@ -45,7 +45,7 @@ pub enum Replayed {
 }
 
 pub struct Call<'a> {
-    /// `SERVER/TOOL`.
+    /// The tool, as `SERVER/TOOL`.
     pub tool: &'a str,
     pub arguments: Value,
     /// Whether the server must accept the call first.
@@ -67,9 +67,9 @@ pub struct Request {
 pub enum Called {
     /// The request was sent. The outcome is the one that the server has recorded.
     Made(CallResult),
-    /// It repeats an earlier call, so nothing was sent.
+    /// The call repeats an earlier one, so nothing was sent.
     Recorded(Recorded),
-    /// Nothing was sent.
+    /// The call became a proposal, so nothing was sent.
     Proposed(Proposed),
     Refused(String),
     Replayed(Replayed),
@@ -79,10 +79,10 @@ pub enum Called {
 pub struct Caller<'a> {
     pub journal: Journal<'a>,
     pub rules: Rules,
-    /// If set, no call that may write is made.
+    /// The source of recorded answers. If it is set, no call that may write is made.
     pub replay: Option<&'a dyn Replay>,
     pub toolbox: &'a Toolbox,
-    /// Set once the worker is told to stop.
+    /// A flag that is set once the worker is told to stop.
     pub is_draining: Option<&'a AtomicBool>,
     pub(super) actions: Mutex<Actions>,
     pub(super) place: Place,
@@ -93,7 +93,7 @@ pub struct Caller<'a> {
 pub struct Place {
     pub run: String,
     pub step: String,
-    /// `live` or `test`.
+    /// The run's mode: `live` or `test`.
     pub mode: String,
     /// Tells the calls that get no idempotency key from the server from those of other steps.
     pub key: String,
@@ -221,7 +221,7 @@ impl<'a> Caller<'a> {
         self.is_live() || matches_any(&self.toolbox.test, tool)
     }
 
-    /// `None` if the call may go to the real tool, or can become an action.
+    /// Answers a call in a test. `None` if the call may go to the real tool, or can become an action.
     fn answer_in_test(&self, call: &Call) -> Option<Called> {
         let tool = call.tool;
         match self.replay.map(|replay| replay.call(tool, &exact::to_string(&call.arguments), call.may_write)) {

@@ -18,7 +18,7 @@ const CALL_TIMEOUT: Duration = Duration::from_mins(5);
 /// Parts of the names of keys that limit something, in lower case.
 const LIMITING: &str = "tool allow deny denied block forbid exclu includ disable enable active sandbox permi restrict only \
     filter polic approv confirm limit max timeout root whitelist blacklist hook";
-/// These only spare a person a question. The worker asks nobody.
+/// Settings of other MCP clients that only spare a person a question. They are ignored, since the worker asks nobody.
 const GRANTING: [&str; 3] = ["autoApprove", "alwaysAllow", "trust"];
 
 /// An entry of the file, with the values of its variables.
@@ -117,7 +117,7 @@ pub fn read(file: &Path) -> anyhow::Result<BTreeMap<String, anyhow::Result<Serve
     Ok(servers)
 }
 
-/// `None` if it is switched off.
+/// Reads a tool server's entry, or returns `None` if it is switched off.
 fn server(mut entry: Map<String, Value>, variables: &Variables) -> anyhow::Result<Option<ServerConfig>> {
     entry.retain(|key, value| !value.is_null() && !GRANTING.contains(&key.as_str()));
     for (key, off) in [("disabled", true), ("enabled", false), ("isActive", false)] {

@@ -100,7 +100,7 @@ impl Connection {
         (result, liveness)
     }
 
-    /// With `input_required` and only a `requestState`, a tool asks to continue the same call. rmcp limits the rounds.
+    /// Makes a call that may write. With `input_required` and only a `requestState`, the tool asks to continue it. rmcp limits the rounds.
     async fn write(&self, mut call: CallToolRequestParams) -> Result<CallToolResult, FailedRound> {
         let response = self.mcp.call_tool_once(call.clone()).await.map_err(FailedRound::First)?;
         if let CallToolResponse::Complete(answer) = response {

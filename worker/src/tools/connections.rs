@@ -21,7 +21,7 @@ use crate::transport;
 /// Why the worker has no connection to a tool server.
 pub struct Unreachable {
     pub reason: String,
-    /// Set if the server is only busy.
+    /// The time to wait, if the server is only busy.
     pause: Option<Duration>,
 }
 
@@ -49,7 +49,7 @@ impl From<Unreachable> for Failure {
 pub struct Connections<'a> {
     servers: &'a Servers,
     open: BTreeMap<String, Connection>,
-    /// As each server has last listed them, by `SERVER/TOOL`.
+    /// The tools as each server last listed them, by `SERVER/TOOL`.
     tools: BTreeMap<String, Tool>,
     /// The servers whose connection has failed.
     lost: BTreeSet<String>,

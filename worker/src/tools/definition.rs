@@ -19,9 +19,9 @@ const BYTES_MAX: usize = 16 << 10;
 const DEPTH_MAX: usize = 20;
 const TITLE_CHARS: usize = 200;
 const DESCRIPTION_CHARS: usize = 1000;
-/// With this start of a hash, the maker confirms the recorded definition.
+/// The prefix of a hash with which the maker confirms the recorded definition.
 const SAME: &str = "same:";
-/// With this start of a hash, the server asks a person, whatever hash the proposal has.
+/// The prefix of a hash that makes the server ask a person, whatever hash the proposal has.
 const DIFFERS: &str = "differs:";
 
 /// Shrinks the schema until the definition fits. Fails with a sentence if even the marks of its secrets do not.

@@ -15,7 +15,7 @@ use crate::log::shorten;
 /// The entry and the folder each have at most this many, which is within the server's limit.
 const PART_CHARS: usize = 400;
 const HASH_BYTES: usize = 4;
-/// Such a word may be a key that no name reveals, as in the path of some URLs. It still counts in the hash.
+/// The length from which a word may be a secret key that no name reveals, as in the path of some URLs. It still counts in the hash.
 const KEY_CHARS_MIN: usize = 20;
 const KEY_DIGITS_MIN: usize = 3;
 

@@ -3,7 +3,7 @@
 use anyhow::{Context, ensure};
 use serde_json::{Map, Value};
 
-/// Each editor has its own names.
+/// The settings that list the allowed tools. Each editor has its own name for it.
 const ONLY_KEYS: [&str; 5] = ["tools", "includeTools", "allowedTools", "enabledTools", "enabled_tools"];
 const NEVER_KEYS: [&str; 5] = ["disabledTools", "excludeTools", "disallowedTools", "blockedTools", "disabled_tools"];
 
@@ -11,7 +11,7 @@ const NEVER_KEYS: [&str; 5] = ["disabledTools", "excludeTools", "disallowedTools
 pub struct ToolFilter {
     /// A tool must be in each of these lists.
     only: Vec<Vec<String>>,
-    /// With the key that has the pattern.
+    /// The patterns of tools that are never allowed, each with the setting that has it.
     never: Vec<(&'static str, String)>,
 }
 
@@ -50,7 +50,7 @@ impl ToolFilter {
     }
 }
 
-/// `*` matches any text.
+/// Whether a name matches a pattern, in which `*` stands for any text.
 pub fn matches(pattern: &str, name: &str) -> bool {
     let Some((start, rest)) = pattern.split_once('*') else { return pattern == name };
     let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));

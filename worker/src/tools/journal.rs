@@ -29,17 +29,17 @@ const READS_MAX: usize = 50;
 /// The server judges this much of a result by the rule of success, although it keeps less. Its calls can have at least 1 MiB.
 pub const RESULT_BYTES_MAX: usize = 512 << 10;
 const STRUCTURED_BYTES_MAX: usize = 256 << 10;
-/// More than the server keeps of a read, so that it knows that there was more.
+/// The length to which a read's result is cut. It is more than the server keeps, so that the server knows that there was more.
 const SHORT_RESULT_CHARS: usize = 4097;
 /// A killed worker loses the reads and the tokens of about this time.
 const SEND_INTERVAL: Duration = Duration::from_secs(5);
-/// For what the work does not depend on.
+/// Time limit for requests that the work does not depend on.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(9);
 const LAST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Calls a tool of the server with the token of a claim. The numbers of its answer are [exact](crate::exact).
 pub trait Holder: Display + Sync {
-    /// Without a limit, it tries for as long as a lease lasts.
+    /// Calls a tool that writes to the journal. Without a limit, it tries for as long as a lease lasts.
     fn record(
         &self,
         tool: &'static str,
@@ -47,7 +47,7 @@ pub trait Holder: Display + Sync {
         limit: Option<Duration>,
     ) -> BoxFuture<'_, Result<Value, CallError>>;
 
-    /// For a tool that changes nothing.
+    /// Calls a tool that changes nothing.
     fn read(&self, tool: &'static str) -> BoxFuture<'_, Result<Value, CallError>>;
 }
 
@@ -63,7 +63,7 @@ pub struct Permit {
     number: u32,
     pub key: String,
     pub receipt: Option<String>,
-    /// By the rule with which the call is recorded. The claim may show an older one.
+    /// The argument for the idempotency key, by the rule with which the call is recorded. The claim may show an older rule.
     pub key_argument: Option<String>,
 }
 
@@ -89,7 +89,7 @@ fn parse_outcome(name: &str) -> Option<Outcome> {
     Outcome::deserialize(Value::from(name)).ok()
 }
 
-/// What a repeat gets.
+/// The recorded result that a repeated call gets.
 pub struct Recorded {
     pub result: CallResult,
     by_person: bool,
@@ -115,7 +115,7 @@ impl Recorded {
 }
 
 pub struct Journal<'a> {
-    /// `None` if the server has no journal.
+    /// The holder of the claim, or `None` if the server has no journal.
     holder: Option<&'a dyn Holder>,
     /// Whether the server has `quorate-outcomes-1`.
     has_outcomes: bool,
@@ -133,7 +133,7 @@ struct Unsent {
     since: Instant,
 }
 
-/// For a read, and for a server without `quorate-outcomes-1`. Such a server would count a call that was not made, so a person must see it.
+/// Reports a read, or a call to a server without `quorate-outcomes-1`. That server would count a call not made, so a person must see it.
 fn short_ending(result: &CallResult) -> Value {
     let outcome = if result.outcome == Outcome::NotMade { Outcome::Unknown } else { result.outcome };
     json!({ "outcome": outcome, "result": result.text.chars().take(SHORT_RESULT_CHARS).collect::<String>() })
@@ -157,7 +157,7 @@ fn invalid_result(tool: &str, error: &impl Display) -> Failure {
     Failure::Lost(server::invalid_result(tool, error))
 }
 
-/// The claim has ended.
+/// Returns the failure for a claim that has ended because a person now has the step.
 fn with_a_person(cause: &str) -> Failure {
     Failure::Lost(CallError::Unavailable(format!("{cause}, so a person has the step")))
 }
@@ -189,7 +189,7 @@ impl<'a> Journal<'a> {
         self.is_program.store(is_program, Ordering::Relaxed);
     }
 
-    /// `None` if the server has no journal. `schema` is the hash of the tool's input schema, for a call that may become an action.
+    /// Begins a call in the journal, if the server has one. `schema` is the hash of the input schema, for a call that may become an action.
     pub async fn begin(
         &self,
         tool: &str,
@@ -359,7 +359,7 @@ impl<'a> Journal<'a> {
         }
     }
 
-    /// After the work was stopped. The server takes an outcome even if the claim is lost.
+    /// Sends the last outcome after the work was stopped. The server takes an outcome even if the claim is lost.
     pub async fn send_last_outcome(&self) {
         let outcome = self.unsent().outcome.take();
         if let Some((holder, outcome)) = self.holder.zip(outcome) {

@@ -18,9 +18,9 @@ use crate::transport::{self, HttpError};
 /// The exit status with which a program says that it has sent nothing. It is the number of `ECONNREFUSED`. Common programs use the
 /// statuses of sysexits.h and all up to 101 (curl) also after an effect.
 const STATUS_NOT_MADE: u8 = 111;
-/// `EX_TEMPFAIL` of sysexits.h.
+/// The exit status for an unknown outcome: `EX_TEMPFAIL` of sysexits.h.
 const STATUS_UNKNOWN: u8 = 75;
-/// That of timeout(1).
+/// The exit status of timeout(1) after a time-out.
 const STATUS_TIMED_OUT: u8 = 124;
 
 /// With these codes, the official SDKs report that they have no answer, as in a proxy.

@@ -17,7 +17,7 @@ use uuid::Uuid;
 use super::secrets::Secrets;
 use crate::log::shorten;
 
-/// No tool server gets this key.
+/// The key in `_meta` that routes progress inside the worker. No tool server gets it.
 const TOKEN_KEY: &str = "quorate/progressToken";
 const MESSAGE_CHARS: usize = 1000;
 
@@ -71,7 +71,7 @@ impl ProgressRouter {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// For the call that is sent with `meta`.
+    /// Subscribes to the progress of the call that is sent with `meta`.
     pub fn subscribe(
         &self,
         meta: &mut Map<String, Value>,
@@ -85,7 +85,7 @@ impl ProgressRouter {
         Subscription { router: self, token }
     }
 
-    /// Ignores all other messages.
+    /// Passes a progress notification to its subscriber, and ignores all other messages.
     pub fn deliver(&self, received: &ServerJsonRpcMessage) {
         let JsonRpcMessage::Notification(received) = received else { return };
         let ServerNotification::ProgressNotification(notification) = &received.notification else { return };

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::outcome::CONNECTION_CLOSED;
 use crate::exact;
 
-/// Well below the limits of `serde_json` and of the cluster.
+/// Maximum nesting depth of a message, well below the limits of `serde_json` and of the cluster.
 const DEPTH_MAX: usize = 32;
 /// The length of `\ud83d`.
 const ESCAPE_BYTES: usize = 6;
@@ -43,7 +43,7 @@ pub fn readable(text: &str) -> Cow<'_, str> {
     json!({ "jsonrpc": "2.0", "id": message["id"], "error": error }).to_string().into()
 }
 
-/// `None` if it has no such numbers. rmcp has types for the other numbers of a message, so those must stay numbers.
+/// Marks the exact numbers in a message's data, or returns `None` if it has none. Other numbers stay, since rmcp has types for them.
 fn with_exact_data(text: &str) -> Option<String> {
     let marked = exact::mark(text).ok().filter(|marked| marked.trim_end() != text.trim_end())?;
     let marked: Value = serde_json::from_str(&marked).ok()?;

@@ -59,7 +59,7 @@ impl Rules {
         rule.approval.as_str().into_iter().chain(tiers.map(|(id, _)| id)).collect()
     }
 
-    /// Such a step makes no other call that may write.
+    /// Whether the step makes approved actions. Such a step makes no other call that may write.
     pub fn make_actions(&self) -> bool {
         self.actions().is_some_and(|actions| actions.make.is_some())
     }
@@ -109,7 +109,7 @@ impl Rules {
         }
     }
 
-    /// For the log: how to give a step a tool that it lacks only because the tool is not marked as reading.
+    /// Returns advice for the log if a step lacks a tool only because the tool is not marked as reading.
     pub fn advice_on_missing_hint(&self, tool: &Tool, step: &str) -> Option<String> {
         let path = tool.path();
         let is_unmarked = !tool.says_it_reads() && self.writes(&path).is_none();

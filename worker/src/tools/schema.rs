@@ -30,7 +30,7 @@ const ISSUE_CHARS: usize = 300;
 pub enum Purpose {
     /// The arguments can have references.
     Proposal,
-    /// The tool gets them now. It converts or refuses a value such as `"48"` for a number, so that is left to it.
+    /// The tool gets the arguments now. It converts or refuses a value such as `"48"` for a number, so that is left to it.
     Call,
     /// A person has typed a value. It must also have the format that the schema names, such as that of a time.
     Correction,
@@ -201,7 +201,7 @@ fn allows_more(part: &Value) -> bool {
         || part["$ref"].as_str().is_some_and(|target| target != "#" && !target.starts_with("#/"))
 }
 
-/// These locations in a schema, and all that describe the same value through a reference or a combination.
+/// Returns these locations in a schema, and all that describe the same value through a reference or a combination.
 pub fn with_alternatives(schema: &Value, mut open: Vec<String>) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     while let Some(at) = open.pop() {

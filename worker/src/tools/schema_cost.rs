@@ -4,7 +4,7 @@
 
 use serde_json::{Map, Value};
 
-/// Pairs of a part of the schema and a value.
+/// Maximum number of visited pairs of a part of the schema and a value.
 const VISITS_MAX: usize = 20_000;
 
 /// Makes at least the visits that a validator would make.

@@ -20,7 +20,7 @@ use crate::credentials;
 
 const HIDDEN: &str = "[secret]";
 const PASSWORD_BYTES_MIN: usize = 8;
-/// A longer run of letters is random, or a passphrase.
+/// Maximum length of an ordinary word. A longer run of letters is random, or a passphrase.
 const WORD_LETTERS_MAX: usize = 15;
 /// The ends of the names of credentials, in lower case, each with the least length of a value. `PROJECT_KEY=PLATFORM` is none.
 const NAMES: [(&str, usize); 10] = [
@@ -36,7 +36,7 @@ const NAMES: [(&str, usize); 10] = [
     ("_pat", 8),
 ];
 
-/// Of one server. A slow call can repeat a token that has been replaced since.
+/// Maximum number of remembered tokens of one server. A slow call can repeat a token that has been replaced since.
 const TOKENS_MAX: usize = 16;
 
 /// The latest OAuth tokens, by server. All clones share them.
@@ -74,7 +74,7 @@ pub struct Secrets {
     weak_settings: BTreeSet<String>,
 }
 
-/// Such as `postgres`, `Password` or `CHANGEME`.
+/// Whether a text is an ordinary word, such as `postgres`, `Password` or `CHANGEME`.
 fn is_word(text: &str) -> bool {
     let has_one_case = text.chars().skip(1).all(char::is_lowercase) || text.chars().all(char::is_uppercase);
     has_one_case && text.starts_with(char::is_alphabetic) && text.chars().count() <= WORD_LETTERS_MAX
@@ -216,7 +216,7 @@ impl Secrets {
         })
     }
 
-    /// For a log, or the error of a connection.
+    /// Hides the secrets in a text for a log, or in the error of a connection.
     pub fn hide(&self, text: &str) -> String {
         self.words.iter().fold(hide_in_text(text, &self.current()), |text, word| text.replace(word, HIDDEN))
     }
@@ -227,7 +227,7 @@ impl Secrets {
         secrets
     }
 
-    /// In each text of a message. If the message is invalid without its secrets, nothing is left of it.
+    /// Hides the secrets in each text of a message. If the message is invalid without them, nothing is left of it.
     pub fn hide_in<T: Default + Serialize + DeserializeOwned>(&self, message: T) -> T {
         let secrets = self.current();
         if secrets.is_empty() {

@@ -37,12 +37,12 @@ pub struct Tool {
 }
 
 impl Tool {
-    /// As bindings and `--tool` name it.
+    /// Returns `SERVER/TOOL`, as bindings and `--tool` name the tool.
     pub fn path(&self) -> String {
         format!("{}/{}", self.server, self.definition.name)
     }
 
-    /// With the characters that all models and clients accept. It can be too long, and the same for two tools.
+    /// Returns a name with only the characters that all models and clients accept. It can be too long, and equal for two tools.
     pub fn function_name(&self) -> String {
         let name = format!("{}__{}", self.server, self.definition.name);
         let name = name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_");
@@ -176,7 +176,7 @@ impl ToolServer {
         !self.config.is_stateless && !self.client.is_sessionless.load(Ordering::Relaxed)
     }
 
-    /// `None` if it is a program, or its entry has other credentials.
+    /// Returns the server's login. `None` if the server is a program, or its entry has other credentials.
     pub fn login(&self) -> Option<&Login> {
         self.client.authorization.login()
     }
@@ -213,7 +213,7 @@ impl ToolServer {
         }
     }
 
-    /// Also returns the tools that the file permits.
+    /// Connects to the tool server, and returns the tools that the file permits.
     pub async fn connect(&self, children: &Children) -> anyhow::Result<(Connection, Vec<Tool>)> {
         let connect = async {
             let connection = match self.address()? {
@@ -251,7 +251,7 @@ impl ToolServer {
         Ok(permitted.map(tool).collect())
     }
 
-    /// Some programs exit at a first request that they do not know, so each handshake gets its own process.
+    /// Starts the server's program. Some exit at a first request that they do not know, so each handshake gets its own process.
     async fn start(&self, program: &Path, children: &Children) -> anyhow::Result<Connection> {
         let discovers = self.discovers.load(Ordering::Relaxed);
         let first_error = match self.spawn(program, discovers, children).await {

@@ -16,7 +16,7 @@ use super::readable::readable;
 use crate::exact;
 
 const BUFFER_BYTES: usize = 64 << 10;
-/// No pipe reports this kind by itself.
+/// The error kind that marks an unsent message. No pipe reports it by itself.
 const UNSENT: io::ErrorKind = io::ErrorKind::NotConnected;
 
 pub fn is_unsent(error: &io::Error) -> bool {

@@ -66,7 +66,7 @@ impl Toolbox {
         self.servers.refusal_of_placeholder(arguments)
     }
 
-    /// As the file describes it now.
+    /// Returns a tool server as the configuration file describes it now.
     pub fn server(&self, name: &str) -> anyhow::Result<Option<Arc<ToolServer>>> {
         Ok(self.servers.current().context("cannot use --mcp-config")?.remove(name))
     }

@@ -9,13 +9,13 @@ use serde_json::{Map, Value, json};
 use super::schema::Purpose;
 
 pub struct UsableSchema {
-    /// `None` if even the rest is invalid.
+    /// The validator, or `None` if even the rest of the schema is invalid.
     pub validator: Option<Validator>,
     /// The JSON pointers of the keywords that are not checked.
     pub lost: Vec<String>,
 }
 
-/// Of one pattern on one text, where the schema is not trusted.
+/// Maximum number of backtracking steps of one pattern on one text, where the schema is not trusted.
 const BACKTRACKS_MAX: usize = 10_000;
 
 fn compile(schema: &Value, purpose: Purpose) -> Option<Validator> {

@@ -14,7 +14,7 @@ use crate::free_space::free_bytes;
 
 /// Ordinary compactions copy the values of at most this share of the files.
 const OLD_FILES: f64 = 0.25;
-/// They also copy at most this much, and at most a quarter of the free space.
+/// Maximum size of what ordinary compactions copy. They also copy at most a quarter of the free space.
 const COPIED_BYTES_MAX: u64 = 256 << 20;
 /// The list and the number of files are two reads, and a flush can come between them.
 const LIST_ATTEMPTS: usize = 5;
@@ -46,7 +46,7 @@ fn count(database: &DB, family: &Handle) -> Result<Option<u64>> {
     database.property_int_value_cf(family, "rocksdb.num-blob-files").map_err(failed)
 }
 
-/// Oldest first. Only a text for debugging has this list, so it is checked against the number of files.
+/// Lists the blob files, oldest first. Only a debug text has this list, so it is checked against the number of files.
 pub(super) fn list(database: &DB, family: &Handle) -> Result<Vec<BlobFile>> {
     for _ in 0..LIST_ATTEMPTS {
         let text = database.property_value_cf(family, "rocksdb.sstables").map_err(failed)?.unwrap_or_default();

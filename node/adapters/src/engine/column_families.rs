@@ -21,7 +21,7 @@ pub(super) enum ColumnFamily {
 pub(super) const COLUMN_FAMILIES: [ColumnFamily; 4] =
     [ColumnFamily::Log, ColumnFamily::State, ColumnFamily::Queues, ColumnFamily::Meta];
 
-/// In the default column family: the queues have moved out of [`ColumnFamily::State`].
+/// A marker key in the default column family: the queues have moved out of [`ColumnFamily::State`].
 const QUEUES_MOVED: &[u8] = b"queues moved";
 /// Number of rows to move at once.
 const MOVED_ROWS: usize = 1_000;
@@ -41,7 +41,6 @@ impl ColumnFamily {
         database.cf_handle(name).ok_or_else(|| EngineError::Failed(format!("no column family {name}")))
     }
 
-    /// The column family of a row.
     pub(super) fn of(table: Table, key: &[u8]) -> Self {
         match table {
             Table::Log => Self::Log,
@@ -51,7 +50,6 @@ impl ColumnFamily {
         }
     }
 
-    /// The column families that can contain rows of a range.
     pub(super) fn all_of(table: Table, range: &Range<Vec<u8>>) -> &'static [Self] {
         match Self::of(table, &range.start) {
             Self::Log => &[Self::Log],

@@ -2,6 +2,9 @@
 //!
 //! A gap has been empty from its sequence number until now, because a write splits it before the row becomes visible. Gaps are only
 //! in memory, and forgetting one costs only time.
+//!
+//! For example, a queue has deleted its first 100,000 rows. One scan steps over their tombstones, and records that range as a gap.
+//! Later scans start right behind it.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
@@ -10,7 +13,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
 use super::Result;
 
-/// With more, all are forgotten. Scans find those that matter again.
+/// Maximum number of known gaps. Beyond it, all are forgotten. Scans find those that matter again.
 const GAPS_MAX: usize = 16_384;
 
 pub(super) type Keys = Range<Vec<u8>>;
@@ -24,7 +27,7 @@ pub(super) struct Gaps {
 
 #[derive(Default)]
 struct Known {
-    /// They do not overlap.
+    /// The gaps by their first key. They do not overlap.
     by_start: BTreeMap<Vec<u8>, Gap>,
     /// The range of the running survey, and the keys that were written to it meanwhile.
     surveyed: Option<(Keys, Vec<Vec<u8>>)>,
@@ -39,7 +42,7 @@ struct Gap {
 /// All rows of a range in a new view.
 pub(super) struct Survey {
     pub(super) keys: Vec<Vec<u8>>,
-    /// Not lower than the view's sequence number.
+    /// A sequence number that is not lower than the view's.
     pub(super) sequence: u64,
 }
 

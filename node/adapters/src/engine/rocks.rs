@@ -43,7 +43,7 @@ const VIEWS_TIMEOUT: Duration = Duration::from_secs(5);
 const VIEWS_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 pub struct Rocks {
-    /// `None` once closed.
+    /// The database, or `None` once closed.
     database: Arc<RwLock<Option<Arc<DB>>>>,
     flush_requests: Sender<FlushCallback>,
     condition: Arc<StoreHealthTracker>,
@@ -269,7 +269,7 @@ self_cell!(
 );
 
 struct RocksView {
-    /// They point to the snapshot.
+    /// Read options that point to the snapshot.
     options: ReadOptions,
     snapshot: OwnedSnapshot,
     /// The last sequence number before the snapshot was taken.

@@ -10,7 +10,7 @@ use super::wal_recovery::failed;
 
 /// Size of the memtable's Bloom filter, as a share of [`WRITE_BUFFER_BYTES`].
 const MEMORY_FILTER_RATIO: f64 = 0.02;
-/// Shared by all databases of the process.
+/// The block cache, shared by all databases of the process.
 static BLOCK_CACHE: LazyLock<Cache> = LazyLock::new(|| Cache::new_lru_cache(128 << 20));
 /// Writes stay in memory up to this size, before `RocksDB` writes them to a file.
 const WRITE_BUFFER_BYTES: usize = 32 << 20;
@@ -27,10 +27,10 @@ const TEXT_LOGS_MAX: usize = 4;
 /// the read must skip. The memtable is flushed when one read skips this number of tombstones. A file is compacted when it has
 /// this number within [`TOMBSTONE_WINDOW`].
 const TOMBSTONES_MAX: usize = 1_000;
-/// In rows.
+/// The window in which tombstones are counted, in rows.
 const TOMBSTONE_WINDOW: usize = 2 * TOMBSTONES_MAX;
 
-/// Larger values, mostly chunks of uploads, go to blob files. Compactions then move only their keys.
+/// Values from this size on, mostly chunks of uploads, go to blob files. Compactions then move only their keys.
 const BLOB_BYTES_MIN: u64 = 64 << 10;
 /// A blob file is copied as a whole, so this is the smallest piece of a scrub.
 const BLOB_FILE_BYTES: u64 = 32 << 20;

@@ -12,11 +12,11 @@ use super::gaps::{Gaps, Keys, Survey, after};
 use super::wal_recovery::failed;
 use super::{Result, Row, Table};
 
-/// To step over more tombstones and old versions than this is costly.
+/// A scan that steps over more tombstones and old versions than this counts as costly.
 const SKIPS_MAX: u64 = 64;
-/// For `RocksDB`, 0 means no limit.
+/// No limit on skipped keys, which `RocksDB` writes as 0.
 const ANY_SKIPS: u64 = 0;
-/// To jump over more gaps than this between two rows is costly.
+/// A scan that jumps over more gaps than this between two rows counts as costly.
 const JUMPS_MAX: usize = 8;
 /// A range that has got this many rows since a scan found it empty is no gap.
 const NEW_ROWS_MAX: usize = 256;
@@ -28,12 +28,11 @@ pub(super) struct EmptyRanges {
     pub(super) fronts: Fronts,
 }
 
-/// Scans one snapshot.
 pub(super) struct Scanner<'a> {
     pub(super) database: &'a DB,
     pub(super) empty: &'a EmptyRanges,
     pub(super) snapshot: &'a Snapshot<'a>,
-    /// Not higher than the snapshot's sequence number.
+    /// A sequence number that is not higher than the snapshot's.
     pub(super) sequence: u64,
 }
 
@@ -124,7 +123,7 @@ impl Scanner<'_> {
         Ok(None)
     }
 
-    /// Also returns whether the rows are complete: the iterator gives up after `skips_max` steps without a row.
+    /// Returns the rows of a range, and whether they are complete: the iterator gives up after `skips_max` steps without a row.
     fn iterate(
         &self,
         family: ColumnFamily,

@@ -20,13 +20,13 @@ use super::{EngineError, Result, ScrubError, ScrubLimits};
 const COMPACTED: &[u8] = b"compacted";
 /// `RocksDB` splits a compaction into steps of about this size, and deletes the old table files after each.
 const TABLE_STEP_BYTES: u64 = 512 << 20;
-/// The default of `RocksDB`.
+/// The default step of table sizes in `RocksDB`.
 const ORDINARY_TABLE_STEP_BYTES: u64 = 25 * (64 << 20);
-/// Each piece rewrites all table files of its column family, so their number has a limit.
+/// Maximum number of pieces of a scrub, since each rewrites all table files of its column family.
 const PIECES_MAX: u64 = 20;
 /// A piece needs this multiple of its size. New files during its compaction make `RocksDB` copy some more.
 const PIECE_MARGIN: u64 = 2;
-/// An ordinary compaction that runs at the same time can keep a value in its old file.
+/// The number of attempts at a piece, since an ordinary compaction at the same time can keep a value in its old file.
 const PIECE_ATTEMPTS: usize = 3;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -135,7 +135,7 @@ impl Scrub<'_> {
         Ok(())
     }
 
-    /// As many of the oldest files as fit, and at least one.
+    /// Returns the files to scrub next: as many of the oldest as fit, and at least one.
     fn next_piece<'f>(&self, family: &Handle, files: &'f [BlobFile]) -> Scrubbed<&'f [BlobFile]> {
         let (tables, all) = (self.table_bytes(family)?, files.iter().map(|file| file.live_bytes).sum::<u64>());
         let smallest = files.first().map_or(0, |oldest| oldest.live_bytes).max(all / PIECES_MAX);

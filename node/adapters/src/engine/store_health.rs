@@ -61,7 +61,6 @@ impl StoreHealthTracker {
         self.flushes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs a flush and measures its duration.
     pub(super) fn measure<T>(&self, flush: impl FnOnce() -> T) -> T {
         let start = Instant::now();
         self.flushes().running_since = Some(start);

@@ -21,7 +21,7 @@ const FILE: &str = "LAST_FLUSH";
 /// The row with the number of the last flush, in the default column family.
 const ROW: &[u8] = b"last flush";
 
-/// By another process, and by this one.
+/// The errors of `RocksDB` for a database that is locked by another process, and by this one.
 const LOCKED: [&str; 2] = ["IO error: While lock file", "IO error: lock hold by current process"];
 const AFTER_DAMAGE: &str = "Replace this node or restore its backup (see \"Damage\" in the guide)";
 

@@ -6,7 +6,7 @@ use quorate_chat::{Dialect, Feature};
 /// The alternatives to request for a token: the most that any server allows, and the limit of some Azure deployments.
 const TOP_LOGPROBS: u64 = 20;
 const TOP_LOGPROBS_FEW: u64 = 5;
-/// For a JSON answer and the reasoning before it.
+/// Maximum number of tokens for a JSON answer and the reasoning before it.
 const JSON_TOKENS_MAX: u64 = 4096;
 
 /// What a request asks for.

@@ -177,7 +177,7 @@ fn describe(question: &Question, labels: &[String]) -> String {
     format!("Question: {}\nAnswers:\n{}", question.ask, answers.join("\n"))
 }
 
-/// `label` is the index of a label.
+/// Converts a model's label into an answer. `label` is its index.
 fn to_answer(question: &QuestionKind, label: usize, confidence: f64) -> Answer {
     let number =
         |value: f64| Number::parse(&format!("{:.4}", value.clamp(0.0, 1.0))).unwrap_or_else(|| Number::from(0));
@@ -217,7 +217,7 @@ fn has_logprobs(response: &Object) -> bool {
     first_token(response).is_some()
 }
 
-/// `None` if the model reasons: its first token, such as the `Yes` of "Yes, but", is not its answer.
+/// Returns the answer's first token. `None` if the model reasons: then that token, such as the `Yes` of "Yes, but", is not its answer.
 fn first_token(response: &Object) -> Option<&Object> {
     let choice = first_choice(response)?;
     let message = choice.get("message").and_then(Value::as_object);

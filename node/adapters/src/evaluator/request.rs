@@ -5,7 +5,7 @@ use quorate_env::evaluator::EvaluatorError;
 
 use crate::http_client::{ServiceClient, rejection, root_cause};
 
-/// A larger response is not read to its end.
+/// Maximum size of a response. A larger one is not read to its end.
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 const RESPONSE_DEPTH_MAX: usize = 50;
 
@@ -13,7 +13,7 @@ const RESPONSE_DEPTH_MAX: usize = 50;
 pub(super) struct JsonClient {
     client: ServiceClient,
     url: String,
-    /// Sent as bearer token.
+    /// The API key, sent as a bearer token.
     api_key: Option<String>,
 }
 

@@ -36,7 +36,7 @@ enum Guard {
     Proxied(Lookup),
 }
 
-/// Without the guard.
+/// Wraps a client without the address guard.
 impl From<Client> for ServiceClient {
     fn from(client: Client) -> Self {
         Self { client, guard: Guard::Off }

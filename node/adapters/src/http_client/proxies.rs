@@ -3,7 +3,7 @@
 use hyper_util::client::proxy::matcher::Matcher;
 use reqwest::Url;
 
-/// A proxy would take these for its own machine.
+/// The hosts that never go through a proxy, since it would take them for its own machine.
 const LOOPBACK: &str = "localhost,127.0.0.0/8,::1";
 
 pub(super) struct Proxies {

@@ -9,9 +9,9 @@ use serde_json::Value;
 
 const BODY_BYTES_MAX: usize = 16 << 10;
 const REASON_CHARS_MAX: usize = 400;
-/// A wrong header must not stop messages for days.
+/// The longest `Retry-After` that is obeyed. A wrong header must not stop messages for days.
 const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
-/// Shorter parts of a URL, and shorter keys, are ordinary words.
+/// Minimum length of a secret. Shorter parts of a URL, and shorter keys, are ordinary words.
 const URL_SECRET_BYTES_MIN: usize = 12;
 const KEY_BYTES_MIN: usize = 6;
 /// Where services put their message. The rest of a body can repeat the data of a run, which must not reach the log.
@@ -25,7 +25,7 @@ const MESSAGES: [&str; 8] = [
     "/message/detail/0/msg",
     "/error",
 ];
-/// Where they name the field that they refuse.
+/// The JSON pointers at which services name the field that they refuse.
 const FIELDS: [&str; 3] = ["/error/param", "/detail/0/loc/1", "/message/detail/0/loc/1"];
 
 /// `key`: a secret of the request. The reason contains neither it nor the secrets in the URL.

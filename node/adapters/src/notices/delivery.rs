@@ -21,9 +21,9 @@ use crate::outbox::Webhook;
 /// Where messages go. The default sends none.
 #[derive(Clone, Debug, Default)]
 pub struct Delivery {
-    /// `None`: no e-mails.
+    /// The mail settings, or `None` if no e-mails are sent.
     pub mail: Option<Mail>,
-    /// By name.
+    /// The webhook and format of each chat channel, by name.
     channels: Arc<BTreeMap<String, (Webhook, ChannelFormat)>>,
 }
 

@@ -3,7 +3,7 @@
 use quorate_env::delivery::{Item, Letter};
 use serde_json::{Value, json};
 
-/// Nobody sees it, but it ends a mention, a link or the name of an emoji.
+/// An invisible character that ends a mention, a link or the name of an emoji.
 const ZERO_WIDTH_SPACE: char = '\u{200b}';
 
 pub fn slack_message(letter: &Letter, public_url: &str) -> Value {

@@ -20,7 +20,7 @@ use tokio::time::{Instant, timeout};
 use super::oauth::{OAuthClient, Token};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// From resolving the server's name until it has accepted the message. Also the longest wait for a free connection.
+/// Time limit from resolving the server's name until it has accepted the message. Also the longest wait for a free connection.
 const MAIL_TIMEOUT: Duration = Duration::from_secs(30);
 const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// No login is tried for this long after a refused one, since servers lock accounts.
@@ -70,7 +70,7 @@ pub(super) struct LoginError {
 }
 
 impl SmtpServer {
-    /// See [`super::Mail::new`].
+    /// Configures the mail server, as [`super::Mail::new`] describes.
     pub(super) fn new(url: &reqwest::Url, is_plain: bool, own_host: &str) -> Result<Self, Error> {
         crate::http_client::install_tls();
         let host = url.host_str().unwrap_or_default().to_owned();

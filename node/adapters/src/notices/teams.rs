@@ -3,7 +3,7 @@
 use quorate_env::delivery::{Item, Letter};
 use serde_json::{Value, json};
 
-/// With these limits, a message stays below the 28 KB that Teams accepts.
+/// Maximum number of items in a message. With these limits, it stays below the 28 KB that Teams accepts.
 const ITEMS_MAX: usize = 10;
 const LINE_CHARS_MAX: usize = 400;
 

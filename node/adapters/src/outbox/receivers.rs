@@ -10,7 +10,7 @@ use reqwest::Url;
 use super::webhook::{TIMEOUT, Webhook};
 use crate::http_client::{PRIVATE_ADDRESS_FIX, ServiceClient};
 
-/// A full cache is emptied.
+/// Maximum number of cached clients. A full cache is emptied.
 const CLIENTS_MAX: usize = 256;
 const FIX: &str = "a private host must be in the setting notifications.private_receivers";
 
@@ -18,7 +18,7 @@ const FIX: &str = "a private host must be in the setting notifications.private_r
 pub struct Receivers {
     /// The hosts that may have private addresses. Owners of processes choose the URLs, so there is no switch for all hosts.
     private_hosts: Vec<String>,
-    /// By origin. A client keeps its connections, and takes long to make.
+    /// The HTTP clients, by origin. A client keeps its connections, and takes long to make.
     clients: Mutex<BTreeMap<String, ServiceClient>>,
 }
 
@@ -27,7 +27,7 @@ impl Receivers {
         Self { private_hosts, clients: Mutex::default() }
     }
 
-    /// Also reaches this machine.
+    /// Returns receivers that may also be on this machine.
     pub fn with_loopback() -> Self {
         Self::new(["localhost", "127.0.0.1", "[::1]"].map(str::to_owned).into())
     }

@@ -60,7 +60,7 @@ impl Webhook {
         self.post_with(id, body, &Credentials::default()).await
     }
 
-    /// Also uses the second secret and the headers of `more`.
+    /// Posts a signed webhook, using also the second secret and the headers of `more`.
     pub(super) async fn post_with(&self, id: &str, body: String, more: &Credentials) -> Result<(), WebhookError> {
         let seconds = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         let signature = hex(&webhook_signature::plain(&self.secret, format!("{seconds}.{body}").as_bytes()));

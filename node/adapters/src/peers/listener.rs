@@ -33,10 +33,10 @@ use crate::connections::{Activity, Connections};
 /// Pause when no connection can be accepted, for example because there are too many open files.
 const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 
-/// For the first request of a connection.
+/// Time limit for the first request of a connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Per connection. A peer needs one stream for its requests.
+/// Maximum number of streams per connection. A peer needs one for its requests.
 const STREAMS_MAX: u32 = 4;
 
 struct GrpcServer {

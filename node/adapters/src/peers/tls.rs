@@ -86,7 +86,7 @@ impl Tls {
         Ok(Self { files, contents, current })
     }
 
-    /// Like [`check_certificate`], without waiting for the disk.
+    /// Checks the loaded certificate like [`check_certificate`], without waiting for the disk.
     pub(super) fn check(&self) -> Result<(), TlsError> {
         check_contents(&self.files, (*self.contents.get()).clone()?)
     }

@@ -4,12 +4,12 @@ use opentelemetry::trace::{Link, SpanKind, TraceId, TraceState};
 use opentelemetry::{Context, KeyValue};
 use opentelemetry_sdk::trace::{Sampler, SamplingDecision, SamplingResult, ShouldSample};
 
-/// If the caller has a trace, it decides. Otherwise a share of the calls is traced.
+/// Returns a sampler that follows the caller's trace, if there is one. Otherwise it traces this share of the calls.
 pub(super) fn sampler(share: f64) -> Sampler {
     Sampler::ParentBased(Box::new(NewTraces(Sampler::TraceIdRatioBased(share))))
 }
 
-/// Only a request starts a trace. Background work has none.
+/// A sampler that lets only requests start a trace. Background work has none.
 #[derive(Clone, Debug)]
 struct NewTraces(Sampler);
 

@@ -26,7 +26,7 @@ pub struct Approvals {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub made_by_hand: Vec<MadeByHand>,
     pub not_made: u64,
-    /// Of all tools.
+    /// The number of refused calls of all tools.
     pub refused: u64,
     pub of_test_runs: u64,
 }
@@ -55,7 +55,7 @@ pub struct Exception {
     pub at: String,
     pub tool: String,
     pub requester: String,
-    /// Empty, or with the requester under one of their names.
+    /// The approvers: none, or a list with the requester under one of their names.
     pub approved_by: Vec<String>,
     pub passed_approval_if: bool,
     /// Another cluster began the call, so a restore can have lost its approvals.
@@ -91,7 +91,7 @@ pub struct Override {
 }
 
 impl Approvals {
-    /// Of these tools, or of all.
+    /// Judges the approvals of the calls of these tools, or of all tools if none is named.
     pub(crate) fn of(
         calls: &Calls<Consent>,
         log: &Export,

@@ -12,7 +12,7 @@ pub struct MadeByHand {
     pub step: String,
     pub at: String,
     pub by: String,
-    /// `None` for a completion, which names no call.
+    /// The number of the call. `None` for a completion, which names no call.
     pub call: Option<u64>,
     pub tool: Option<String>,
     /// What the server had asked her.
@@ -22,7 +22,7 @@ pub struct MadeByHand {
 }
 
 impl MadeByHand {
-    /// For each line of a file.
+    /// Reads a log entry about a call or completion that a person made by hand. `None` for other entries.
     pub(super) fn of(entry: &AuditEntry) -> Option<Self> {
         let is_completion =
             entry.answered.as_ref().is_some_and(|answered| answered.answer.get() == Some(Answer::Complete));

@@ -13,7 +13,7 @@ use serde::{Serialize, Serializer};
 use super::export::time;
 
 pub(crate) struct Calls<D> {
-    /// Oldest first.
+    /// The calls, oldest first.
     pub(crate) all: Vec<Call<D>>,
     pub(crate) refused: u64,
     pub(crate) of_test_runs: u64,
@@ -21,7 +21,7 @@ pub(crate) struct Calls<D> {
     pub(crate) done_earlier: usize,
     /// The positions of the calls that no agent has reported as done.
     open: BTreeMap<CallId, usize>,
-    /// Of steps and tools.
+    /// The interned names of steps and tools.
     names: BTreeSet<Arc<str>>,
 }
 
@@ -52,11 +52,11 @@ pub(crate) trait Details {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Done,
-    /// Also a call that has not ended in this log.
+    /// The outcome is unknown, or the call has not ended in this log.
     Unknown,
-    /// It may still have had an effect.
+    /// The call failed, but may still have had an effect.
     Failed,
-    /// It did not reach the tool, or a person has said that it did not happen.
+    /// The call did not reach the tool, or a person has said that it did not happen.
     NotMade,
 }
 
@@ -72,7 +72,7 @@ impl<D: Details> Calls<D> {
         }
     }
 
-    /// For each line of a file. `details` is called if the line begins a call.
+    /// Adds one entry of the log. `details` is called if the entry begins a call.
     pub(crate) fn add(&mut self, entry: &AuditEntry, details: impl FnOnce() -> D) {
         match entry.what.get() {
             Some(AuditAct::CallBegun | AuditAct::CallMadeByHand) if entry.is_test() => self.of_test_runs += 1,
@@ -158,7 +158,7 @@ fn serialize_name<S: Serializer>(name: &str, serializer: S) -> Result<S::Ok, S::
     serializer.serialize_str(name)
 }
 
-/// As `quorate runs settle-call` takes it.
+/// Formats the id as `quorate runs settle-call` takes it.
 impl std::fmt::Display for CallId {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} {} {}", self.run, self.step, self.call)

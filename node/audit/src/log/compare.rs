@@ -25,7 +25,7 @@ use crate::record::{Content, Line, LineKind, PREVIOUS};
 /// A write gets its time before it is committed. So an export can lack a write of its last moments.
 const COMMIT_MS: i64 = 60_000;
 const DEPTH_MAX: usize = 256;
-/// What both a record and a log have.
+/// The acts that appear both in a run's record and in the audit log.
 const SHARED_ACTS: [AuditAct; 5] =
     [AuditAct::Started, AuditAct::Approved, AuditAct::Rejected, AuditAct::CallBegun, AuditAct::CallEnded];
 /// The fields that hold the data of users, which gets no new fields.

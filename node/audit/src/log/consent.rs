@@ -15,7 +15,7 @@ pub(crate) struct Consent {
     pub(crate) is_self_approved: bool,
     /// The rule stays JSON, which many calls can share.
     rule: Raw<RecordedRule>,
-    /// Only if the rule can have a threshold.
+    /// The call's arguments, kept only if the rule can have a threshold.
     pub(crate) arguments: Option<Value>,
     /// The pointers of the arguments that are masked.
     pub(crate) secrets: Vec<String>,
@@ -26,7 +26,7 @@ pub(crate) struct ConsentReader {
     /// The runs and steps whose requester has given an answer that lets calls be made. A confirmation has no step. Since 0.6.0, the
     /// entry of a call says that itself.
     answered_by_requester: BTreeSet<[String; 2]>,
-    /// Most calls share it with the call before them.
+    /// The rule of the previous call, which most calls share.
     last_rule: Raw<RecordedRule>,
     can_have_threshold: bool,
 }
@@ -54,14 +54,14 @@ fn can_have_threshold(rule: &RecordedRule) -> bool {
 }
 
 impl ConsentReader {
-    /// For each line of a file.
+    /// Records whether this log entry is an answer by which the requester changes calls.
     pub(crate) fn note_answer(&mut self, entry: &AuditEntry) {
         if entry.answered.as_ref().is_some_and(|answer| answer.by_requester && changes_calls(answer)) {
             self.answered_by_requester.insert([entry.run.clone(), entry.step.clone()]);
         }
     }
 
-    /// For an entry that begins a call.
+    /// Reads the approvals from an entry that begins a call.
     pub(crate) fn read(&mut self, entry: &AuditEntry) -> Consent {
         if entry.rule.json() != self.last_rule.json() {
             self.last_rule = entry.rule.clone();

@@ -20,7 +20,7 @@ use crate::statement::money::Currency;
 
 pub(super) struct AmountReader<'a> {
     options: &'a CallOptions,
-    /// Of the calls that name none.
+    /// The currency of calls that name none.
     default_currency: Currency,
     /// The last recorded rule, with its amount. Most calls share it with the call before them.
     last: Option<(Raw<RecordedRule>, AmountRule)>,
@@ -75,7 +75,7 @@ fn choose_rule(recorded: &Raw<RecordedRule>, options: &CallOptions) -> anyhow::R
     Ok(rule)
 }
 
-/// If the call contradicts its rule, the tool follows the call.
+/// Returns the currency of an amount. If the call contradicts its rule, the call's currency counts, as it does for the tool.
 fn currency(rule: &AmountRule, arguments: &Value, place: &str) -> Option<Currency> {
     if let Ok(code) = rule.currency_at(arguments, place) {
         return Currency::read(&code);

@@ -12,7 +12,7 @@ use crate::statement::{Currency, Line};
 
 /// A line without a reference is compared with this many payments of its amount, and a payment with this many lines.
 const SCAN_MAX: usize = 1000;
-/// Calls that are done get a line first.
+/// The outcomes in the order of matching. Calls that are done get a statement line first.
 const OUTCOMES: [&[Outcome]; 2] = [&[Outcome::Done], &[Outcome::Unknown, Outcome::Failed]];
 
 pub(super) struct ByDate<'a> {

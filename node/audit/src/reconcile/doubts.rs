@@ -16,7 +16,6 @@ use crate::statement::{Line, PayeeColumn, Statement};
 /// This many payments of a file show what its columns have.
 const SAMPLE_MAX: usize = 1000;
 
-/// The payees of all calls.
 struct Payees {
     names: BTreeSet<String>,
     has_account_numbers: bool,

@@ -25,7 +25,7 @@ pub enum Kind {
 #[derive(Serialize)]
 pub struct Finding {
     pub kind: Kind,
-    /// In the statement. The date, the amount and the payee are those of the line, or else of the call.
+    /// The line number in the statement. The date, the amount and the payee are those of the line, or else of the call.
     pub line: Option<u64>,
     /// The file of the line, if there are several statements.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -39,7 +39,7 @@ pub struct Finding {
     /// The texts of the line, or the references of the call.
     pub text: String,
     pub remark: String,
-    /// Gives the suggested answer.
+    /// The command that gives the suggested answer.
     pub command: Option<String>,
     /// Where the call is booked, if the line proves that it happened. Otherwise a person must check it.
     #[serde(skip)]

@@ -287,7 +287,7 @@ impl Judge<'_> {
         Some(self.finding(Kind::Differs, line, Some(&self.payments[payment]), &remark))
     }
 
-    /// For a payment of the statement that has no call. Each call that it names has another line.
+    /// Returns the finding for a statement line that has no call. Each call that it names has another line.
     fn of_line(&self, position: usize) -> Finding {
         let line = &self.ledger.lines[position];
         let named = &self.pairs.named[position];

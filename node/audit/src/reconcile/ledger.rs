@@ -16,9 +16,9 @@ use crate::unchecked::{Subject, Unchecked};
 #[derive(Default)]
 pub struct Ledger {
     pub(super) names: Vec<String>,
-    /// One for each name.
+    /// One statement for each file name.
     pub(super) statements: Vec<Statement>,
-    /// File by file.
+    /// The lines of all statements, file by file.
     pub(super) lines: Vec<Line>,
     bytes: u64,
 }
@@ -56,7 +56,7 @@ impl Ledger {
         latest.flat_map(|statement| &statement.pending).collect()
     }
 
-    /// Booked and pending ones.
+    /// Returns the booked and the pending lines.
     pub(super) fn all_lines_mut(&mut self) -> impl Iterator<Item = &mut Line> {
         self.lines.iter_mut().chain(self.statements.iter_mut().flat_map(|statement| &mut statement.pending))
     }
@@ -76,7 +76,7 @@ impl Ledger {
         place(line.number, self.file_of(line))
     }
 
-    /// Those that hold for each file.
+    /// Returns the warnings that all statement files share.
     pub(super) fn warnings(&self) -> Vec<String> {
         let of_first = self.statements.iter().take(1).flat_map(|statement| &statement.warnings);
         of_first.filter(|text| self.statements.iter().all(|it| it.warnings.contains(text))).cloned().collect()
@@ -128,7 +128,7 @@ impl Ledger {
         })
     }
 
-    /// Has each text once, since the files of one bank are read alike.
+    /// Describes how the files were read. Each text appears once, since the files of one bank are read alike.
     fn reading(&self) -> Vec<String> {
         let mut texts = Vec::new();
         for statement in &self.statements {
@@ -142,7 +142,7 @@ impl Ledger {
     }
 }
 
-/// Such as `line 7`, or `line 7 of march.csv`.
+/// Names a statement line, such as `line 7`, or `line 7 of march.csv`.
 pub fn place(number: u64, file: Option<&str>) -> String {
     file.map_or_else(|| format!("line {number}"), |file| format!("line {number} of {file}"))
 }

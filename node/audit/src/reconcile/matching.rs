@@ -17,15 +17,15 @@ use crate::statement::words::{References, is_same_payee};
 
 /// All numbers are positions in the lists of lines and payments.
 pub(super) struct Pairs {
-    /// For each payment.
+    /// The statement line matched to each payment.
     pub(super) line_of: Vec<Option<usize>>,
-    /// For each line.
+    /// The payment matched to each statement line.
     pub(super) payment_of: Vec<Option<usize>>,
     /// For each line, the payments that its text names.
     pub(super) named: Vec<Box<[usize]>>,
 }
 
-/// In words. Empty if the line is what the payment should cause.
+/// Describes how a statement line differs from its payment. Empty if they agree.
 pub(super) fn differences(payment: &Payment<'_>, line: &Line) -> Vec<String> {
     let mut found = Vec::new();
     if let Some(amount) = payment.amount().filter(|_| !has_amount(payment, line)) {

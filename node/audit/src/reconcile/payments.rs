@@ -21,13 +21,13 @@ use crate::statement::money::Currency;
 pub(super) struct Payment<'a> {
     /// The call that is done, or else the last one that was made.
     pub(super) call: &'a Call<Terms>,
-    /// Of the first call, in UTC.
+    /// The date of the first call, in UTC.
     pub(super) day: Date,
-    /// Of `call`.
+    /// The date of `call`.
     pub(super) last_day: Date,
     /// The first day on which `call` can have paid. A person records a payment by hand after she has made it.
     pub(super) last_start: Date,
-    /// That of the call, or an assumed one.
+    /// The currency of the call, or an assumed one.
     pub(super) currency: Currency,
 }
 
@@ -63,7 +63,6 @@ pub(super) fn day(at: Timestamp) -> Date {
     jiff::Timestamp::from_millisecond(at.0).map_or(Date::MAX, |at| Offset::UTC.to_datetime(at).date())
 }
 
-/// The names of the tools whose calls are payments.
 pub(super) fn tools(all: &BTreeMap<String, Tool>, options: &CallOptions) -> anyhow::Result<Vec<String>> {
     // Without any call, each payment of the statement is a finding.
     if all.is_empty() {
@@ -97,7 +96,7 @@ fn check_arguments(tools: &[&Tool], options: &CallOptions) -> anyhow::Result<()>
     Ok(())
 }
 
-/// Oldest first.
+/// Groups the calls of these tools into payments, oldest first.
 pub(super) fn collect<'a>(calls: &'a [Call<Terms>], tools: &[String], booking_days: u16) -> Vec<Payment<'a>> {
     let mut payments = Vec::<Payment<'a>>::with_capacity(calls.len());
     let mut positions = BTreeMap::new();

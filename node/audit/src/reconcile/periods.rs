@@ -30,7 +30,6 @@ pub(super) enum Due {
     MaybeLater,
 }
 
-/// The days from `start` to `end`.
 pub(super) fn days(start: Date, end: Date) -> i64 {
     end.duration_since(start).as_hours() / 24
 }

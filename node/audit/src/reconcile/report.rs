@@ -14,7 +14,7 @@ pub struct Report {
     /// How many lines agree with their call.
     pub agreed: usize,
     pub differences: usize,
-    /// Sorted by kind.
+    /// The findings, sorted by kind.
     pub findings: Vec<Finding>,
     pub warnings: Vec<String>,
     pub unchecked: Unchecked,
@@ -37,7 +37,7 @@ pub struct StatementSummary {
     pub first_day: String,
     pub last_day: String,
     pub payments: usize,
-    /// One for each currency, such as `1250.00 EUR`.
+    /// The total of each currency, such as `1250.00 EUR`.
     pub sums: Vec<String>,
     pub incoming: usize,
     pub ignored: usize,

@@ -15,7 +15,7 @@ use crate::statement::iban::Iban;
 use crate::statement::money::Currency;
 use crate::statement::words::Texts;
 
-/// Names of arguments, in lower case and without underscores.
+/// The names of arguments that hold a payment reference, in lower case and without underscores.
 const REFERENCES: [&str; 16] = [
     "reference",
     "ref",
@@ -37,11 +37,11 @@ const REFERENCES: [&str; 16] = [
 const PAYEES: [&str; 5] = ["payee", "payeename", "recipient", "recipientname", "beneficiary"];
 /// An IBAN is the payer's own if the name of its argument has one of these.
 const PAYER_WORDS: [&str; 7] = ["from", "source", "sender", "origin", "debit", "debtor", "payer"];
-/// Of one result.
+/// Maximum number of ids taken from one tool result.
 const IDS_MAX: usize = 8;
 
 pub(super) struct Terms {
-    /// `None` if it is hashed or erased, or the call has none, as for a full refund.
+    /// The amount. `None` if it is hashed or erased, or the call has none, as for a full refund.
     pub(super) amount: Option<Amount>,
     pub(super) currency: Currency,
     pub(super) payee: Option<Box<str>>,
@@ -151,7 +151,7 @@ impl Details for Terms {
     }
 }
 
-/// `None` if the arguments have several IBANs that can be the payee's.
+/// Returns the payee's IBAN, or `None` if the arguments have several that can be it.
 fn only_iban(arguments: &Value) -> Option<Iban> {
     let mut found = BTreeSet::new();
     let mut open = vec![(String::new(), arguments)];

@@ -23,20 +23,20 @@ use super::corrections::{is_same, masked_like};
 use super::coverage::{Coverage, Gap, Rule};
 use super::rules::RunData;
 
-/// Of a tool's result.
+/// Maximum nesting depth of a tool's result.
 const DEPTH_MAX: usize = 64;
 
 #[derive(Default)]
 pub(super) struct Actions {
-    /// By number.
+    /// The actions, by number.
     all: BTreeMap<u64, Action>,
     /// Each proposing step with the actions of its last completion, in the order of those completions.
     fixed: Vec<(String, Vec<u64>)>,
-    /// By the id of an approval: what its latest work item shows.
+    /// The actions that the latest work item of each approval shows, by the approval's id.
     shown: BTreeMap<String, BTreeSet<u64>>,
-    /// The same for its rules, by step and tool.
+    /// The rules that the latest work item of each approval shows, by step and tool.
     shown_rules: BTreeMap<String, OrderedMap<OrderedMap<ToolRuleView>>>,
-    /// By tool: the pointers of the arguments that the record masks.
+    /// The pointers of the arguments that the record masks, by tool.
     secrets: BTreeMap<String, BTreeSet<String>>,
     /// The approvals that have ever rejected.
     rejected: BTreeSet<String>,
@@ -67,13 +67,13 @@ struct Judged<'a> {
     /// The feature level by which the shard has read them.
     level: u32,
     queued: Vec<&'a Value>,
-    /// With those that the step began before a rework.
+    /// The values that are summed, including those of calls that the step began before a rework.
     summed: Vec<&'a Value>,
     secrets: Option<&'a BTreeSet<String>>,
 }
 
 impl Actions {
-    /// For each event. `call` has those of its fields that a call can have.
+    /// Applies one event of the run to its actions. `call` has the event's fields that a call can have.
     #[expect(clippy::wildcard_enum_match_arm, reason = "other events say nothing about actions")]
     pub(super) fn add(&mut self, step: &str, kind: &EventKind, call: &CallEvent) -> Result<(), String> {
         for pointer in &call.secrets {
@@ -147,7 +147,7 @@ impl Actions {
         Ok(())
     }
 
-    /// For a call that another cluster has announced. An error continues "STEP calls TOOL".
+    /// Adds a call that another cluster has announced. An error text continues "STEP calls TOOL".
     pub(super) fn add_announced(&mut self, step: &str, call: &CallEvent, run: &RunData) -> Result<(), String> {
         let Some(own) = call.action else { return Ok(()) };
         let given = Value::from(call.arguments());
@@ -188,7 +188,7 @@ impl Actions {
         own.copied().filter(|action| seen.insert(*action)).collect()
     }
 
-    /// For each call. `is_repeat`: an earlier call of its action may have had an effect. An error continues "STEP calls TOOL".
+    /// Checks and adds a call. `is_repeat`: an earlier call of its action may have had an effect. An error continues "STEP calls TOOL".
     pub(super) fn begin(
         &mut self,
         step: &str,

@@ -8,7 +8,7 @@ use quorate_proto::views::{Amendment, AuditAct, AuditEntry};
 
 use super::corrections::{self, is_same, masked_like};
 
-/// By run id.
+/// The runs whose actions were amended, by run id.
 #[derive(Default)]
 pub(super) struct AmendedRuns(BTreeMap<String, Run>);
 

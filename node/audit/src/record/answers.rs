@@ -30,13 +30,13 @@ pub fn changes_calls(answered: &Answered) -> bool {
     }
 }
 
-/// `None` stands for a kind that this release does not know.
+/// Returns the kinds of the answered question, with `None` for a kind that this release does not know.
 fn kinds(answered: &Answered) -> impl Iterator<Item = Option<QuestionKind>> {
     answered.question.get().into_iter().flatten().map(|name| QuestionKind::parse(&name))
 }
 
 impl Answers {
-    /// For each `answered`. An error continues "PERSON answers at STEP".
+    /// Checks and adds an `answered` event. An error text continues "PERSON answers at STEP".
     pub(super) fn add(
         &mut self,
         step: &str,
@@ -70,12 +70,12 @@ impl Answers {
         Ok(())
     }
 
-    /// For a question whose first of two answers came with her approval.
+    /// Records an approver as the first of the two people who answer the step's question.
     pub(super) fn add_approver(&mut self, step: &str, approver: &str) {
         self.first_people.insert((step.to_owned(), 0), approver.to_owned());
     }
 
-    /// For each `call_settled`. A record of 0.4.0 has the first of two people only there.
+    /// Adds a `call_settled` event. A record of 0.4.0 names the first of two people only there.
     pub(super) fn add_settlement(&mut self, step: &str, by: &str, call: &CallEvent) {
         if call.needs_second_person() {
             self.first_people.insert((step.to_owned(), call.number()), by.to_owned());

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_proto::tools::{CallAnswer, CallOutcome};
 use quorate_proto::views::{CallEvent, EventKind};
 
-/// By their numbers.
+/// The tool calls of one step, by number.
 #[derive(Default)]
 pub(super) struct StepCalls(BTreeMap<u64, Call>);
 
@@ -21,9 +21,9 @@ struct Call {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Standing {
     Counts,
-    /// It counts again if its agent reports that it is done.
+    /// A person has said that the call did not happen. It counts again if its agent reports that it is done.
     Denied,
-    /// In a record of 0.3.0, a freed call stays so even then.
+    /// The call does not count. In a record of 0.3.0, a freed call stays void even if its agent reports that it is done.
     Void,
 }
 
@@ -34,7 +34,7 @@ impl StepCalls {
         self.0.insert(begun.number(), call);
     }
 
-    /// For a later event about a call. Returns whether that call has begun.
+    /// Applies a later event about a call. Returns whether that call has begun.
     pub(super) fn update(&mut self, kind: &EventKind, event: &CallEvent) -> bool {
         let number = event.number();
         let Some(call) = self.0.get_mut(&number) else { return false };

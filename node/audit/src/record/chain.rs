@@ -25,7 +25,6 @@ impl Chain {
         Self { previous }
     }
 
-    /// The start of the next line.
     pub(super) fn start(&self) -> String {
         format!(r#"{{"prev":"{}","type":""#, hex(&self.previous))
     }

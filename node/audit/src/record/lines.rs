@@ -18,7 +18,7 @@ pub enum LineKind {
 
 /// A line that a check has read. It is not proven until the check has passed.
 pub(crate) struct Line<'a> {
-    /// Lines count from 1.
+    /// The line number, from 1.
     pub(crate) number: u64,
     pub(crate) kind: Option<LineKind>,
     pub(crate) fields: &'a Object,

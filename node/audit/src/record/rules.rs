@@ -31,7 +31,7 @@ pub(super) struct RuleChecker {
     run: RunData,
     /// Who has ever done each step.
     workers: BTreeSet<(String, String)>,
-    /// By step id.
+    /// The tool calls of each step, by step id.
     calls: BTreeMap<String, StepCalls>,
     actions: Actions,
     answers: Answers,

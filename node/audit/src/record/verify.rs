@@ -21,14 +21,14 @@ use super::key::is_signed;
 use super::lines::{DataLine, FileLine, Line, LineKind, RunLine, SignatureLine, VersionLine};
 use super::rules::RuleChecker;
 
-/// Lines are shorter: a change has at most the data of a run.
+/// Maximum length of a line. Real ones are shorter: a change has at most the data of a run.
 const LINE_BYTES_MAX: u64 = 256 << 20;
 const DEPTH_MAX: usize = 256;
 
 /// Where a file is wrong, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// Lines count from 1.
+    /// The line number, from 1.
     pub line: u64,
     pub why: String,
 }
@@ -50,7 +50,7 @@ pub struct Report {
     /// The period of a log, as it was signed. A log of 0.3.0 has neither, and one from the start has no `since`.
     pub since: Option<String>,
     pub until: Option<String>,
-    /// Of a record.
+    /// The rules that were checked, if the file is a run's record.
     pub coverage: Coverage,
 }
 
@@ -65,7 +65,7 @@ pub fn verify(file: impl BufRead, trusted: Option<&BTreeSet<String>>) -> Result<
     verify_each(file, trusted, &mut |_| {})
 }
 
-/// The same, and gives `visit` each line.
+/// Verifies a signed file, and passes each line to `visit`.
 pub(crate) fn verify_each(
     mut file: impl BufRead,
     trusted: Option<&BTreeSet<String>>,
@@ -167,7 +167,7 @@ fn check_signature(text: &str, key: &str, trusted: Option<&BTreeSet<String>>) ->
     Ok(())
 }
 
-/// Accepts only one spelling.
+/// Decodes 64 bytes from hexadecimal, in only one spelling.
 fn read_hex(text: &str) -> Option<[u8; 64]> {
     let mut bytes = [0; 64];
     for (byte, digits) in bytes.iter_mut().zip(text.as_bytes().chunks(2)) {

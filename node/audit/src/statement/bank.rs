@@ -16,7 +16,7 @@ use super::table::{Format, Row, Table};
 const HEADER: [&str; 11] =
     ["Date", "Amount", "Currency", "Payee", "Reference", "Text", "IBAN", "Type", "Account", "Status", "Instructed"];
 const INSTRUCTED_COLUMN: usize = 10;
-/// These are searched for references.
+/// The columns that are searched for references.
 const TEXT_COLUMNS: [usize; 3] = [3, 4, 5];
 
 /// A file has one or more statements, each of one account.
@@ -25,7 +25,7 @@ pub(super) struct BankFile {
     rows: Vec<Row>,
     pub(super) completeness: Completeness,
     days: Option<(Date, Date)>,
-    /// Of the statement that is being read.
+    /// The account of the statement that is being read.
     pub(super) account: String,
     pub(super) position: Position,
     pub(super) opening: Option<Balance>,
@@ -57,7 +57,7 @@ pub(super) struct Balance {
     pub(super) is_interim: bool,
 }
 
-/// Of one statement, or of one of its pages.
+/// The balances of one bank statement, or of one of its pages.
 pub(crate) struct Balances {
     account: String,
     position: Position,
@@ -130,7 +130,7 @@ impl BankFile {
         Ok(())
     }
 
-    /// For an entry that the bank will never book. The report lists it as skipped.
+    /// Skips an entry that the bank will never book. The report lists it as skipped.
     pub(super) fn skip(&mut self, line: u64) {
         self.rows.push(Row::new(line, &[]));
     }

@@ -10,7 +10,7 @@ use super::{Line, Source};
 pub struct Booking {
     pub line: u64,
     pub date: Date,
-    /// Without its sign.
+    /// The amount, without its sign.
     pub amount: Amount,
     pub currency: String,
     pub is_payment: bool,

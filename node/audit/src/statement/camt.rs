@@ -152,7 +152,7 @@ fn split_batch(transactions: &[&Element], total: Amount, currency: Currency) -> 
     (parts.len() > 1 && sum == total).then_some(parts)
 }
 
-/// Of a transaction or an entry.
+/// Returns the instructed amount of a transaction or an entry.
 fn instructed(element: &Element) -> Option<(Amount, Currency)> {
     let amount = signed_amount(element.first(&["AmtDtls/InstdAmt/Amt"]), '.', false);
     amount.zip(Currency::read(element.first(&["AmtDtls/InstdAmt/Amt/Ccy"])))
@@ -178,7 +178,7 @@ fn is_debit(element: &Element) -> Option<bool> {
     }
 }
 
-/// Of an entry or a balance.
+/// Returns the signed amount and the currency of an entry or a balance.
 fn money(element: &Element) -> anyhow::Result<(Amount, Currency)> {
     let is_debit = is_debit(element).with_context(|| lacks(element, "DBIT or CRDT in <CdtDbtInd>"))?;
     let amount = signed_amount(element.first(&["Amt"]), '.', is_debit);

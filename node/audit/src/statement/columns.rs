@@ -51,10 +51,10 @@ const IBAN: Headers = &[
 const STATUS: Headers = &["status, state, statut, estado, stato"];
 const OTHER_NUMBERS: Headers =
     &["balance, running balance, closing balance, saldo, solde, kontostand, guthaben, fee, gebühr, time, uhrzeit"];
-/// These end a header, and look like the code of a currency.
+/// Words that can end a column header and look like a currency code.
 const SHORT_WORDS: [&str; 11] = ["amt", "bij", "day", "due", "fee", "net", "out", "ref", "tax", "utc", "vat"];
 
-/// Positions count from 0.
+/// The positions of a statement's columns, from 0.
 pub(super) struct Columns {
     pub(super) date: usize,
     pub(super) amount: usize,
@@ -64,10 +64,10 @@ pub(super) struct Columns {
     pub(super) currency: Option<usize>,
     pub(super) payee: Option<usize>,
     pub(super) iban: Option<usize>,
-    /// Only the banks' formats have it.
+    /// The column of the instructed amount. Only the banks' formats have it.
     pub(super) instructed: Option<usize>,
     pub(super) status: Option<usize>,
-    /// These are searched for references.
+    /// The columns that are searched for references.
     pub(super) texts: Vec<usize>,
 }
 
@@ -111,7 +111,6 @@ impl Columns {
     }
 }
 
-/// The column that an option names.
 pub(super) fn column(header: &[String], option: &str, given: &str) -> anyhow::Result<usize> {
     only(header, option, &named(header, given))?.with_context(|| {
         let all: Vec<_> = (0..header.len()).map(|at| label(header, at)).collect();
@@ -124,7 +123,7 @@ pub(super) fn position(given: &str) -> Option<usize> {
     given.parse::<usize>().ok()?.checked_sub(1)
 }
 
-/// Such as `“Betrag” (column 5)`.
+/// Names a column, such as `“Betrag” (column 5)`.
 pub(super) fn label(header: &[String], at: usize) -> String {
     if header[at].is_empty() {
         format!("column {}", at + 1)
@@ -171,7 +170,7 @@ fn usual(header: &[String], groups: &[&str]) -> Vec<usize> {
     groups.iter().map(of_group).find(|found| !found.is_empty()).unwrap_or_default()
 }
 
-/// `Booking Date`, `booking_date` and `BookingDate` give the same.
+/// Normalizes a column header, so that `Booking Date`, `booking_date` and `BookingDate` are equal.
 fn squeeze(text: &str) -> String {
     fold(text).replace(' ', "")
 }

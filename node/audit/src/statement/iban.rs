@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// In capitals, and without spaces.
+/// An IBAN in capitals, without spaces.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Iban(Box<str>);
 

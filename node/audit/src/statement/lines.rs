@@ -32,7 +32,6 @@ enum Direction {
 /// The rows of a table that become lines.
 struct Bookings<'a> {
     rows: Vec<&'a Row>,
-    /// One for each row.
     dates: Vec<Date>,
     /// The first and the last day. A line that an option leaves out still shows which days the statement covers.
     days: Option<(Date, Date)>,

@@ -33,9 +33,9 @@ use words::Texts;
 
 /// What is known of a file, besides its lines.
 pub(crate) struct Statement {
-    /// Its first and its last day. Lines that options leave out count, too.
+    /// The statement's first and last day. Lines that options leave out count, too.
     pub(crate) days: Option<(Date, Date)>,
-    /// Empty for a CSV file.
+    /// What the file says about its own completeness. Empty for a CSV file.
     pub(crate) completeness: Completeness,
     /// The payments that the bank has not booked yet.
     pub(crate) pending: Vec<Line>,
@@ -54,7 +54,7 @@ pub(crate) struct Statement {
 
 /// Each variant has the label of the column, if there is one.
 pub(crate) enum PayeeColumn {
-    /// By an option, by the format, or by its content.
+    /// The column is known from an option, from the format, or from its content.
     Certain(Option<String>),
     ByHeader(Option<String>),
 }

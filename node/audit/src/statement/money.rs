@@ -5,7 +5,7 @@ use quorate_model::view::money::minor_digits;
 use quorate_proto::amount::Amount;
 use quorate_proto::currency::is_iso;
 
-/// Signs, each with the currencies that use it.
+/// Currency signs, each with the currencies that use it.
 const SIGNS: [(&str, &[&str]); 16] = [
     ("€", &["EUR"]),
     ("£", &["GBP"]),
@@ -40,10 +40,10 @@ pub enum Currency {
 /// The content of a cell with an amount.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Written {
-    /// Without its sign.
+    /// The amount, without its sign.
     pub(crate) size: Amount,
     pub(crate) is_negative: bool,
-    /// By a word such as `DR` or `CR`.
+    /// Whether the amount is a debit, if a word such as `DR` or `CR` says so.
     pub(crate) is_debit: Option<bool>,
     pub(crate) currency: Currency,
 }
@@ -64,7 +64,7 @@ impl Currency {
         }
     }
 
-    /// Empty if it is not known.
+    /// Returns the currency code, or an empty string if it is unknown.
     pub fn code(&self) -> &str {
         match self {
             Self::Code(code) | Self::Assumed(code) => std::str::from_utf8(code).unwrap_or_default(),
@@ -136,7 +136,7 @@ impl Written {
     }
 }
 
-/// Such as `48.50`: with at least the decimal places of the currency, and never rounded.
+/// Formats an amount such as `48.50`, with at least the decimal places of the currency, and never rounded.
 pub(crate) fn digits(amount: Amount, currency: Currency) -> String {
     let number = amount.to_number();
     let (whole, fraction) = number.as_str().split_once('.').unwrap_or((number.as_str(), ""));
@@ -144,7 +144,7 @@ pub(crate) fn digits(amount: Amount, currency: Currency) -> String {
     format!("{whole}.{fraction:0<width$}").trim_end_matches('.').to_owned()
 }
 
-/// Such as `48.50 EUR`.
+/// Formats an amount with its currency, such as `48.50 EUR`.
 pub(crate) fn format(amount: Amount, currency: Currency) -> String {
     format!("{} {}", digits(amount, currency), currency.code()).trim_end().to_owned()
 }

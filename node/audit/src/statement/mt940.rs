@@ -25,7 +25,7 @@ const ADVICE: &str = "get a complete MT940 file from the bank";
 struct Field<'a> {
     line: u64,
     tag: &'a str,
-    /// With its line feeds.
+    /// The field's text, including line feeds.
     text: String,
 }
 
@@ -138,7 +138,7 @@ fn split_amount(text: &str) -> (&str, &str) {
     text.split_at(text.find(|c: char| !c.is_ascii_digit() && c != ',' && c != '.').unwrap_or(text.len()))
 }
 
-/// Reads `YYMMDD`.
+/// Parses a date in the form `YYMMDD`.
 fn full_date(text: &str) -> Option<Date> {
     let (year, day) = text.split_at_checked(2)?;
     date_in(2000 + year.parse::<i16>().ok()?, day)

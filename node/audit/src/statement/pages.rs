@@ -32,7 +32,7 @@ pub(super) enum Side {
 
 /// A field by which a page says that another one comes before or after it.
 pub(crate) struct Break {
-    /// Both breaks of a page have the same line.
+    /// The line number, which both breaks of a page share.
     pub(super) line: u64,
     pub(super) side: Side,
     pub(super) link: Link,

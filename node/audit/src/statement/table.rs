@@ -17,7 +17,7 @@ pub(super) const DATE_ORDERS: [DateOrder; 3] = [DateOrder::DayFirst, DateOrder::
 
 pub(super) struct Table {
     pub(super) format: Format,
-    /// Has empty texts if the file has no header.
+    /// The column names, which are empty if the file has no header.
     pub(super) header: Vec<String>,
     pub(super) columns: Columns,
     pub(super) rows: Vec<Row>,
@@ -48,7 +48,7 @@ impl Row {
         Self { line, cells: record }
     }
 
-    /// Without what keeps a spreadsheet from converting the text.
+    /// Returns a cell's text, without the quoting that keeps a spreadsheet from converting it.
     pub(super) fn cell(&self, column: usize) -> &str {
         let text = self.cells.get(column).unwrap_or_default().trim();
         let formula = text.strip_prefix("=\"").and_then(|text| text.strip_suffix('"'));

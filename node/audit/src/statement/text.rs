@@ -3,7 +3,7 @@
 use anyhow::{Context, ensure};
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 
-/// An XML declaration is shorter.
+/// Maximum length of an XML declaration.
 const DECLARATION_BYTES_MAX: usize = 100;
 
 /// The text has line feeds only.

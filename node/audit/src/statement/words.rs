@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-/// Shorter texts occur by chance.
+/// Minimum length of a payment reference. Shorter texts occur by chance.
 const REFERENCE_BYTES_MIN: usize = 3;
 const REFERENCE_BYTES_MAX: usize = 140;
-/// A text that more payments share identifies none of them.
+/// Maximum number of payments that can share a reference. A text that more share identifies none of them.
 const SHARED_MAX: usize = 100;
-/// Banks cut names, but not to fewer letters.
+/// The shortest length to which banks cut names.
 const CUT_NAME_MIN: usize = 18;
 const ACCENTED: [(&str, &str); 19] = [
     ("àáâãäåāăąæ", "a"),
@@ -36,10 +36,9 @@ const ACCENTED: [(&str, &str); 19] = [
 pub(crate) struct Texts(Box<str>);
 
 impl Texts {
-    /// Follows each text.
+    /// The separator that follows each text.
     const END: char = '\u{1f}';
 
-    /// Without the empty ones.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &str> {
         self.0.split(Self::END).filter(|text| !text.is_empty())
     }
@@ -176,7 +175,7 @@ fn hash(letters: &str) -> u64 {
 pub(crate) struct Letters {
     text: String,
     starts: Vec<usize>,
-    /// For each byte and for the end.
+    /// Whether a word boundary is at each byte, and at the end.
     is_boundary: Vec<bool>,
 }
 

@@ -49,7 +49,7 @@ pub(super) fn print_signer(key: &str, is_trusted: bool) {
     );
 }
 
-/// Nothing may be printed after it.
+/// Prints the "Not checked" line, which must be the last output.
 pub(super) fn print_unchecked(unchecked: &Unchecked) {
     println!("Not checked: {}.", unchecked.texts().join("; "));
 }

@@ -45,7 +45,7 @@ pub struct Connection {
 #[derive(Clone)]
 pub enum Token {
     Fixed(String),
-    /// Of the login at this server. It is replaced when it has expired.
+    /// The token of the saved login at this server. It is replaced when it has expired.
     OfLogin(String),
 }
 
@@ -69,7 +69,7 @@ pub struct Endpoints {
 /// The URLs of a server, as far as they are known.
 struct Server {
     admin: String,
-    /// Of all known nodes.
+    /// The MCP URLs of all known nodes.
     mcp: Vec<String>,
     token: Token,
     ca_file: Option<PathBuf>,
@@ -77,20 +77,20 @@ struct Server {
 }
 
 impl Connection {
-    /// For the administration API.
+    /// Returns a client of the administration API.
     pub fn open(&self) -> anyhow::Result<Client> {
         let Server { admin, token, http, .. } = self.find()?;
         Ok(Client { base_url: format!("{admin}/admin/v1"), token, json: self.json, http })
     }
 
-    /// For the probes of the administration listener.
+    /// Returns a client without a token, for the probes of the administration listener.
     pub(crate) fn open_without_token(&self) -> anyhow::Result<Client> {
         let admin = base_url(self.server.as_deref().context("--no-token needs --server with the administration URL")?)?;
         let (token, http) = (Token::Fixed(String::new()), self.http(None)?);
         Ok(Client { base_url: format!("{admin}/admin/v1"), token, json: self.json, http })
     }
 
-    /// For the tools of the protocol.
+    /// Returns an MCP client for the tools of the protocol.
     pub async fn tools(&self) -> anyhow::Result<Mcp> {
         let Endpoints { admin: Client { token, json, http, .. }, mut mcp, .. } = self.endpoints().await?;
         Ok(Mcp { url: mcp.swap_remove(0), token, json, seen: None, profile: BLIND_PROFILE.to_owned(), http })
@@ -105,7 +105,7 @@ impl Connection {
         Ok(Endpoints { admin, mcp, ca_file })
     }
 
-    /// For a command that needs no server: warns of the options that have no effect then.
+    /// Warns that the server options have no effect, for a command that needs no server.
     pub fn ignore_server(&self) {
         let variable = std::env::var("QUORATE_SERVER").ok();
         warn_of_ignored(
@@ -120,7 +120,7 @@ impl Connection {
         );
     }
 
-    /// For a command whose result is not JSON.
+    /// Warns that `--json` has no effect, for a command whose result is not JSON.
     pub fn ignore_json(&self, reason: &str) {
         warn_of_ignored(&[("--json", self.json)], reason);
     }

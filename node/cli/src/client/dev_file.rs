@@ -16,7 +16,7 @@ pub const OPERATOR: &str = "ops@example.com";
 pub struct DevFile {
     pub mcp: Vec<String>,
     pub admin: Vec<String>,
-    /// The pages for people.
+    /// The URLs of the pages for people.
     #[serde(default)]
     pub web: Vec<String>,
     /// The MCP URL of the gateway, if there is one.

@@ -39,7 +39,7 @@ pub struct Mcp {
 #[serde(rename_all = "camelCase")]
 pub struct Page {
     items: Vec<Box<RawValue>>,
-    /// There is more.
+    /// The cursor of the next page, if there is one.
     next_cursor: Option<String>,
 }
 
@@ -130,7 +130,7 @@ impl Mcp {
         }
     }
 
-    /// At most `limit` items of a list.
+    /// Fetches at most `limit` items of a list.
     pub async fn list(&self, tool: &str, filter: &Object, limit: u64) -> anyhow::Result<Page> {
         let mut all = Page { items: Vec::new(), next_cursor: None };
         loop {

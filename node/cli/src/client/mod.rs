@@ -96,7 +96,7 @@ impl Client {
         self.try_call(method, path, body.into()).await?.map_err(|error| print_error_body(&error, self.json))
     }
 
-    /// The same, but returns a refusal instead of printing it.
+    /// Calls the administration API, and returns a refusal instead of printing it.
     pub(crate) async fn try_call(
         &self,
         method: Method,

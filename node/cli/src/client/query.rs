@@ -2,10 +2,9 @@
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-/// One command reads no more pages.
+/// Maximum number of pages that one command reads.
 pub(crate) const PAGES_MAX: usize = 1000;
 
-/// Escapes a text for a path or a query.
 pub fn encode(text: &str) -> String {
     utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }

@@ -15,7 +15,7 @@ use quorate_views::server::Upload;
 use super::mcp::{Mcp, read};
 use crate::output::terminal::line;
 
-/// Returns the id of the file.
+/// Uploads a file for a run, and returns its id.
 pub(crate) async fn upload(mcp: &Mcp, run: &str, file: &Path) -> anyhow::Result<String> {
     let bytes = std::fs::read(file).with_context(|| format!("cannot read --file {}", file.display()))?;
     store(mcp, Some(run), file, bytes).await

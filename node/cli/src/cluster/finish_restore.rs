@@ -101,12 +101,12 @@ async fn checklist(client: &Client) -> anyhow::Result<RestoreChecklist> {
 struct Guide<'a> {
     options: &'a FinishRestore,
     client: Client,
-    /// Otherwise the options decide.
+    /// Whether the user is asked. Otherwise the options decide.
     asks: bool,
 }
 
 impl Guide<'_> {
-    /// Before the release, the server's operators also see what was undone.
+    /// Prints the introduction of the checklist. Before the release, the server's operators also see what was undone.
     async fn introduce(&self, list: &RestoreChecklist) -> anyhow::Result<()> {
         if list.scope == ChecklistScope::Server && list.tasks.iter().any(|task| task.kind == Kind::Release) {
             let mut status: RestoreStatus = self.client.get("/restore").await?;
@@ -148,7 +148,7 @@ impl Guide<'_> {
         Ok(())
     }
 
-    /// They all have the same kind.
+    /// Guides the user through tasks that all have the same kind.
     async fn do_tasks(&self, tasks: &[&RestoreTask]) -> anyhow::Result<()> {
         for (number, task) in (1..).zip(tasks) {
             println!("\n== {} ==\n{}", task.title(), task.reason());

@@ -17,7 +17,7 @@ use crate::output::terminal::{complete_table, confirm, line};
 
 /// The most items of one request.
 const SKIPS_MAX: usize = 500;
-/// In the order of the list.
+/// The heading of each kind of undone change, in the order of the list.
 const HEADINGS: [(UndoneKind, &str); 7] = [
     (UndoneKind::Protection, "Protections that were applied again"),
     (UndoneKind::LostRun, "Lost runs"),
@@ -47,7 +47,7 @@ pub async fn show(client: &Client) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Without numbers, skips all that the release would repeat.
+/// Skips the items with these numbers, or else all that the release would repeat.
 pub async fn skip(client: &Client, mut numbers: Vec<u32>) -> anyhow::Result<()> {
     let mut status: RestoreStatus = client.get("/restore").await?;
     if numbers.is_empty() {
@@ -169,7 +169,7 @@ fn gap_text(backup_end: Option<&str>) -> String {
     format!("{unknown}, so check other systems for its payments and messages.")
 }
 
-/// For the end of a restore or a recovery.
+/// Prints the counts of undone changes at the end of a restore or a recovery.
 pub fn print_summary(list: &UndoneList) {
     for (kind, heading) in HEADINGS {
         if let Some(count) = list.counts.get(&kind) {

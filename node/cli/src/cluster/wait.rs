@@ -11,7 +11,7 @@ use crate::client::{Client, Connection, other_error};
 use crate::output::print_error_body;
 
 const INTERVAL: Duration = Duration::from_millis(500);
-/// A node answers within a few seconds, even if others do not.
+/// Time limit of a request. A node answers within a few seconds, even if others do not.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Wait until the cluster has settled, or until nodes can be stopped. Exits with status 0 only then

@@ -52,7 +52,7 @@ pub fn print(text: Arguments<'_>) {
     write(&escape_controls(&text));
 }
 
-/// For the content of a file, which stays as it is unless it goes to a terminal.
+/// Prints a file's content, unchanged unless it goes to a terminal.
 pub(crate) fn print_file(content: &str) {
     if std::io::stdout().is_terminal() { print!("{content}") } else { write(content) }
 }
@@ -73,7 +73,7 @@ pub fn print_error(text: Arguments<'_>) {
     let _ = writeln!(std::io::stderr(), "{}", escape_controls(&text.to_string()));
 }
 
-/// `options`: names, and whether they are set. It is no error, since scripts may pass the same options to all commands.
+/// Warns of each option that is set but ignored. It is no error, since scripts may pass the same options to all commands.
 pub fn warn_of_ignored(options: &[(&str, bool)], reason: &str) {
     for (name, _) in options.iter().filter(|(_, is_set)| *is_set) {
         eprintln!("warning: {name} is ignored; {reason}");
@@ -153,7 +153,7 @@ pub(crate) fn print_draft_bindings(bindings: &BindingsOfDraft) {
     }
 }
 
-/// On standard error, since scripts read the lines on standard output.
+/// Prints notes about writes without approval to standard error, since scripts read standard output.
 pub(crate) fn print_unapproved_writes(sentences: &[String]) {
     for sentence in sentences {
         eprintln!("note: {sentence} To have a call approved, add its tool to actions in bindings.yaml.");

@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use quorate_model::shell::quote;
 
-/// Such as ` --data /tmp/three`.
+/// The options that select the server in suggested commands, such as ` --data /tmp/three`.
 static SERVER_OPTIONS: OnceLock<String> = OnceLock::new();
 
 /// Remembers the options with which this command has found its server.
@@ -18,7 +18,7 @@ pub fn suggest(arguments: impl std::fmt::Display) -> String {
     format!("quorate {arguments}{}", SERVER_OPTIONS.get().map_or("", String::as_str))
 }
 
-/// The same for a message of the server that ends with a command.
+/// Adds the server options to the command at the end of a server's message.
 pub(crate) fn complete_suggestion(message: &str) -> String {
     match message.rsplit_once(": quorate ") {
         Some((text, arguments)) if !arguments.contains(['.', ';']) => format!("{text}: {}", suggest(arguments)),

@@ -9,9 +9,9 @@ use quorate_env::clock::system_time;
 
 /// The last column of a table is never narrower.
 const LAST_COLUMN_MIN: usize = 12;
-/// A longer text does not widen its column, or each row would be as long.
+/// Maximum width of a column. A longer text does not widen it, or each row would be as long.
 const COLUMN_MAX: usize = 200;
-/// Bold, red, and the end of both.
+/// The terminal codes for bold, red, and the end of both.
 const COLOUR_CODES: [&str; 3] = ["\u{1b}[1m", "\u{1b}[31m", "\u{1b}[0m"];
 const MINUTE_MS: i64 = 60_000;
 
@@ -25,7 +25,7 @@ fn changes_terminal(c: char) -> bool {
     is_mark || (c.is_control() && !matches!(c, '\n' | '\t'))
 }
 
-/// For all output. Writes what [`plain`] removes as an escape of JSON, so that JSON keeps its meaning. Leaves the colours of
+/// Escapes what [`plain`] removes, in all output. It uses JSON escapes, so that JSON keeps its meaning. Leaves the colours of
 /// [`paint`], and the line ends of Windows.
 pub(crate) fn escape_controls(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
@@ -42,7 +42,7 @@ pub(crate) fn escape_controls(text: &str) -> String {
     escaped
 }
 
-/// The same on one line.
+/// Returns the text on one line, without control characters.
 pub fn line(text: &str) -> String {
     plain(text).split_whitespace().collect::<Vec<_>>().join(" ")
 }
@@ -59,7 +59,7 @@ pub enum Colour {
     Red,
 }
 
-/// On a terminal, unless the user does not want colours (<https://no-color.org>).
+/// Whether to use colours: only on a terminal, and unless the user turns them off (<https://no-color.org>).
 fn has_colours() -> bool {
     let is_wanted = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     is_wanted && stdout().is_terminal() && std::env::var_os("TERM").is_none_or(|term| term != "dumb")
@@ -84,7 +84,7 @@ pub fn table<const N: usize>(header: [&str; N], rows: &[[String; N]]) -> String 
     fit(header, rows, width())
 }
 
-/// The same, with nothing cut: what somebody decides on must be complete.
+/// Formats a table without cutting any cell, since people decide on its content.
 pub fn complete_table<const N: usize>(header: [&str; N], rows: &[[String; N]]) -> String {
     fit(header, rows, None)
 }

@@ -13,7 +13,7 @@ use crate::output::suggestion::suggest;
 use crate::output::terminal::line;
 use crate::work::reassign::{reassign, waiting};
 
-/// With a `reason`, also reassigns the open work items of the changed roles.
+/// Binds the roles of a version. With a `reason`, also reassigns the open work items of the changed roles.
 pub(super) async fn bind(
     client: &Client,
     name: &str,
@@ -50,7 +50,7 @@ pub(super) async fn bind(
     Ok(())
 }
 
-/// The dry run.
+/// Prints what binding these roles would change, as a dry run.
 pub(super) async fn preview(
     client: &Client,
     name: &str,

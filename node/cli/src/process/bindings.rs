@@ -336,7 +336,7 @@ pub(crate) fn bindings_in(folder: &Path) -> anyhow::Result<Option<String>> {
     has_bindings.then(|| read_bindings(&folder.join(FILE_NAME))).transpose()
 }
 
-/// For a command that was given a `PROCESS.md` instead of its folder.
+/// Warns that the bindings file is ignored, if the command was given a `PROCESS.md` instead of its folder.
 pub(crate) fn warn_of_unread_bindings(path: &Path) {
     if path.is_file() && path.with_file_name(FILE_NAME).is_file() {
         eprintln!("warning: the {FILE_NAME} beside this file is ignored; to include its rules, name the folder");
@@ -350,7 +350,7 @@ pub(crate) fn read_bindings(path: &Path) -> anyhow::Result<String> {
     text_of(&bytes).map_err(|issue| anyhow!("{} is {}", path.display(), issue.message))
 }
 
-/// For a line of [`Applied::changes`] that gives a role another group.
+/// Returns advice about open work items, for a line of [`Applied::changes`] that gives a role another group.
 fn advice_on_open_items(process: &str, change: &str) -> Option<String> {
     let (role, old, new) = read_changed_role(change)?;
     let [old, new] = [&old, &new].map(|group| quote(group));

@@ -303,7 +303,7 @@ async fn list(client: &Client) -> anyhow::Result<()> {
     })
 }
 
-/// `action` is `retire` or `restore`.
+/// Retires or restores a process or a version. `action` is `retire` or `restore`.
 async fn set_retired(client: &Client, name: &str, version: Option<u32>, action: &str) -> anyhow::Result<()> {
     if let Some(number) = version {
         let path = format!("/processes/{}/versions/{number}/{action}", encode(name));

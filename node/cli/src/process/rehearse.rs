@@ -17,7 +17,7 @@ use super::file::ProcessFile;
 use crate::client::fields::ask_for_missing;
 use crate::output::terminal::{Colour, ask, is_interactive, line, paint, plain};
 
-/// Of a file with moves, which may be indented.
+/// Maximum size of a file with moves, which may be indented.
 const FILE_BYTES_MAX: usize = 2 << 20;
 
 /// Rehearse a process without a server: play every agent and person, and skip waits

@@ -13,7 +13,7 @@ use super::story::journal;
 use super::view::context;
 use crate::client::mcp::{Mcp, read};
 
-/// `quorate runs actions`.
+/// Runs `quorate runs actions`.
 pub(crate) async fn show(mcp: &Mcp, run: &str) -> anyhow::Result<()> {
     let view: RunView = read(&get_run(mcp, run).await?)?;
     let json = stored(mcp, &view.run.id).await?;
@@ -27,7 +27,7 @@ pub(crate) async fn show(mcp: &Mcp, run: &str) -> anyhow::Result<()> {
     })
 }
 
-/// Only the journal knows a person who has corrected an action, and done nothing else.
+/// Returns a look-up of people's names. Only the journal knows a person who has corrected an action and done nothing else.
 pub(crate) async fn names(mcp: &Mcp, actions: &Actions) -> impl Fn(&str) -> String + Sync + use<> {
     let journal = if actions.amendments.is_empty() { Journal::default() } else { journal(mcp, &actions.run).await };
     move |id: &str| journal.people.get(id).map_or(id, String::as_str).to_owned()

@@ -15,7 +15,7 @@ use crate::client::Client;
 use crate::output::suggestion::suggest;
 use crate::output::terminal::{complete_table, confirm, line, relative};
 
-/// Few enough to stay within the time limit of a request on a busy cluster.
+/// The number of steps per request, few enough to stay within its time limit on a busy cluster.
 const STEPS_PER_REQUEST: usize = 500;
 
 #[derive(Subcommand)]

@@ -24,7 +24,7 @@ pub(super) struct Event {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Sent {
-    /// Only for an event by key.
+    /// The run that got the event, only for an event sent by key.
     run_id: Option<String>,
     consumed_by: Option<String>,
 }

@@ -311,7 +311,7 @@ impl Escalate {
 }
 
 impl Hold {
-    /// `path`: `hold` or `release`.
+    /// Sets or releases a legal hold. `path` is `hold` or `release`.
     async fn run(self, connection: &Connection, path: &str) -> anyhow::Result<()> {
         let Self { run, reason } = self;
         let request = serde_json::to_string(&HoldRequest { reason })?;

@@ -125,7 +125,7 @@ impl Repair {
     }
 }
 
-/// At most `limit` runs. `next` is set if there may be more.
+/// Finds at most `limit` runs. `next` is set if there may be more.
 async fn find(client: &Client, parameters: &[(&str, String)], limit: usize) -> anyhow::Result<RunPage> {
     let mut all = RunPage::default();
     for _ in 0..PAGES_MAX {

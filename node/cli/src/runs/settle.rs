@@ -20,7 +20,7 @@ use crate::client::{Client, Connection};
 use crate::output::suggestion::suggest;
 use crate::output::terminal::{confirm, line};
 
-/// In a list, and in a file of answers.
+/// Maximum number of calls in a list, and in a file of answers.
 const CALLS_MAX: usize = 10_000;
 const WARNING_TIMEOUT: Duration = Duration::from_secs(5);
 

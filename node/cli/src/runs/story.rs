@@ -11,7 +11,7 @@ use quorate_views::View;
 use crate::client::mcp::Mcp;
 use crate::output::terminal::{Colour, column_width, line, paint, plain};
 
-/// Without it, a command still shows all results and decisions.
+/// Reads a run's journal, or warns and returns an empty one. Without it, a command still shows all results and decisions.
 pub(crate) async fn journal(mcp: &Mcp, run: &str) -> Journal {
     read_journal(mcp, run).await.unwrap_or_else(|error| {
         eprintln!("warning: the journal of the run is missing: {}", line(&error.to_string()));
@@ -33,7 +33,7 @@ pub(crate) struct StoryText<'a> {
 }
 
 impl StoryText<'_> {
-    /// Oldest first, so that the latest entry is next to the prompt.
+    /// Formats the run's timeline, oldest first, so that the latest entry is next to the prompt.
     pub(crate) fn timeline(&self) -> String {
         let story = self.story();
         let entries: Vec<_> = story.entries.iter().collect();
@@ -41,7 +41,7 @@ impl StoryText<'_> {
         [&self.inputs(), &self.entries("Timeline", &entries), rest.as_str()].concat()
     }
 
-    /// In the order of the decision page. It does not repeat `allowed`.
+    /// Formats the run for a person who decides, in the order of the decision page. It does not repeat `allowed`.
     pub(crate) fn briefing(&self, step: &str, allowed: Option<&Allowed>) -> String {
         let mut story = self.story();
         story.shorten();

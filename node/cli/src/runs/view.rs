@@ -27,7 +27,7 @@ pub(crate) async fn read_context(mcp: &Mcp, run: &str) -> anyhow::Result<RunCont
     Ok(serde_json::from_str(&text)?)
 }
 
-/// Such as `ended as onboarded`.
+/// Describes the run's state, such as `ended as onboarded`.
 pub(crate) fn state_text(run: &Run, context: &RunContext) -> String {
     let mut text = line(&run.state);
     // Writing to a string cannot fail.
@@ -150,7 +150,7 @@ fn stop_text(context: &RunContext) -> String {
     text
 }
 
-/// With the date, for output that is read later.
+/// Formats the run's start time, also with the date, for output that is read later.
 fn started(run: &Run) -> String {
     format!("{} ({})", relative(&run.started_at), line(&run.started_at))
 }

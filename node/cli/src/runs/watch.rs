@@ -9,7 +9,7 @@ use super::get_run;
 use super::view::{context, state_text};
 use crate::client::mcp::{Mcp, read};
 
-/// Between two subscriptions. Without subscriptions, this is how often the run is read.
+/// The pause between two subscriptions. Without subscriptions, this is how often the run is read.
 const PAUSE: Duration = Duration::from_secs(5);
 
 /// Prints each change until the run has ended.

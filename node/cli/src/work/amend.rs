@@ -20,7 +20,7 @@ use crate::output::suggestion::suggest;
 use crate::output::terminal::{ask, confirm, line};
 use crate::runs::get_run;
 
-/// `work show` names so many correctable arguments.
+/// Maximum number of correctable arguments that `work show` names.
 const HINTS_MAX: usize = 5;
 
 #[derive(Args)]
@@ -40,7 +40,7 @@ pub(super) struct AmendOptions {
 pub(super) struct Amendment {
     route: &'static str,
     body: String,
-    /// What the person confirms.
+    /// The effect that the person is asked to confirm.
     effect: String,
 }
 
@@ -91,7 +91,7 @@ impl AmendOptions {
         Ok(())
     }
 
-    /// `None` for a decision that changes no action.
+    /// Builds the amendment, or returns `None` for a decision that changes no action.
     pub(super) fn request(
         &self,
         answer: Answer,
@@ -136,7 +136,7 @@ impl AmendOptions {
         })
     }
 
-    /// An action needs only those before it.
+    /// Returns the actions to leave out, with all that depend on them. An action depends only on earlier ones.
     fn with_dependants(&self, actions: &Actions) -> anyhow::Result<BTreeSet<u32>> {
         let mut numbers: BTreeSet<_> = self.leave_out.iter().copied().collect();
         if let Some(unknown) = numbers.iter().find(|number| actions.actions.iter().all(|it| it.action != **number)) {

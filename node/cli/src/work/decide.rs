@@ -239,7 +239,7 @@ impl Decide {
         })
     }
 
-    /// For the decisions that the protocol lacks. Returns the run, as the tool does.
+    /// Sends a decision that the protocol lacks to the administration API. Returns the run, as the tool does.
     async fn send_to_admin_api(
         &self,
         mcp: &Mcp,
@@ -288,7 +288,7 @@ impl Decide {
         self.amend.refuse_unused(decision.answer())
     }
 
-    /// There is no default: a person or a script has to name the decision.
+    /// Returns the chosen decision. There is no default: a person or a script has to name it.
     fn choose(&self, offer: &Offer, is_asked: bool) -> anyhow::Result<Decision> {
         let wanted = self.decision.and_then(|decision| offer.refusal(decision.answer()));
         if let Some(reason) = wanted.or(offer.refusal(Answer::Fail)) {
@@ -374,7 +374,7 @@ async fn with_caller_and_assignee(error: anyhow::Error, mcp: &Mcp, item: &WorkIt
     anyhow!("{error}{caller} This item is for {}.", line(assignee))
 }
 
-/// Only for messages, since nothing is verified. `None` if the token is no JWT.
+/// Returns the user's name from a JWT, or `None` for other tokens. Use it only in messages, since nothing is verified.
 fn name_in_token(token: &str) -> Option<String> {
     let payload = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
     let claims: serde_json::Value = serde_json::from_slice(&payload).ok()?;

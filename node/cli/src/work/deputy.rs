@@ -78,7 +78,7 @@ impl Deputy {
     }
 }
 
-/// Returns RFC 3339. A date means the start of that day in `zone`.
+/// Parses a typed time into RFC 3339. A date means the start of that day in `zone`.
 fn read_time(option: &str, typed: &str, zone: &TimeZone) -> anyhow::Result<String> {
     let has_time = typed.contains(':');
     let declared = Declared::parse(&Value::from(if has_time { "datetime" } else { "date" }));
@@ -100,7 +100,7 @@ fn read_time(option: &str, typed: &str, zone: &TimeZone) -> anyhow::Result<Strin
     Ok(Timestamp(start.timestamp().as_millisecond()).to_string())
 }
 
-/// Such as `2027-08-02 00:00 +02:00`. Other texts than RFC 3339 stay as they are.
+/// Formats an RFC 3339 time in this zone, such as `2027-08-02 00:00 +02:00`. Other texts stay as they are.
 fn show_time(text: &str, zone: &TimeZone) -> String {
     let instant = Timestamp::parse(text).and_then(|at| jiff::Timestamp::from_millisecond(at.0).ok());
     let Some(instant) = instant else { return text.to_owned() };

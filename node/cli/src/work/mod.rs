@@ -41,7 +41,7 @@ use crate::runs::view::{context, item_text, read_context};
 /// The case, the requester and the values in the text need requests for each row. Later rows do not have them.
 const NAMED_ROWS_MAX: usize = 100;
 const REQUESTS_AT_ONCE: usize = 10;
-/// In characters, so that the text has room.
+/// Maximum width of the case column in characters, so that the text has room.
 const CASE_LENGTH_MAX: usize = 30;
 
 /// Show the work that waits for you, and decide it
@@ -97,7 +97,7 @@ enum WorkCommand {
 #[serde(try_from = "AsView<Object>")]
 struct ListItem {
     process: String,
-    /// Agents have none.
+    /// The work item. Steps for agents have none.
     work_item: Option<WorkItem>,
 }
 
@@ -241,7 +241,7 @@ fn summary(allowed: &Allowed) -> String {
     allowed.limits.mark().map_or_else(|| allowed.summary(), |mark| format!("{mark}: {}", allowed.summary()))
 }
 
-/// By the id of the work item. The list works without them.
+/// Fetches the run context of each work item, by the item's id. The list works without them.
 async fn contexts(mcp: &Mcp, items: &[ListItem]) -> BTreeMap<String, RunContext> {
     let mut runs = Vec::new();
     for item in items.iter().take(NAMED_ROWS_MAX) {

@@ -28,7 +28,7 @@ impl Proposal {
     }
 }
 
-/// `None` also if the item is neither an approval nor an escalation.
+/// Fetches what approving the item does. Also returns `None` if the item is neither an approval nor an escalation.
 pub(super) async fn stored_of_item(mcp: &Mcp, item: &WorkItem) -> anyhow::Result<Option<Box<RawValue>>> {
     if item.kind != "approve" && !item.is_escalated() {
         return Ok(None);
@@ -36,7 +36,7 @@ pub(super) async fn stored_of_item(mcp: &Mcp, item: &WorkItem) -> anyhow::Result
     stored(mcp, &item.id).await.context("cannot read what approving does")
 }
 
-/// `None` if the item allows no call.
+/// Returns the calls that approving the item allows, or `None` if it allows none.
 pub(super) async fn proposal(mcp: &Mcp, item: &WorkItem, context: &RunContext) -> anyhow::Result<Option<Proposal>> {
     let Some(stored) = stored_of_item(mcp, item).await? else { return Ok(None) };
     let actions = view::actions::read(&stored)?;

@@ -80,7 +80,6 @@ impl From<Selection> for WorkQuery {
     }
 }
 
-/// The items of all pages.
 pub(crate) async fn waiting(client: &Client, query: WorkQuery) -> anyhow::Result<WorkPage> {
     let (mut query, mut all) = (WorkQuery { limit: Some(WORK_ITEMS_MAX), ..query }, WorkPage::default());
     for _ in 0..PAGES_MAX {
@@ -94,7 +93,7 @@ pub(crate) async fn waiting(client: &Client, query: WorkQuery) -> anyhow::Result
     anyhow::bail!("there are too many work items; choose some with --process")
 }
 
-/// The same for names that a person has typed.
+/// Fetches the waiting work items, and warns if none matches the names that the user typed.
 async fn selected(client: &Client, query: WorkQuery) -> anyhow::Result<WorkPage> {
     let has_names = query.process.is_some() || query.role.is_some();
     let all = waiting(client, query).await?;

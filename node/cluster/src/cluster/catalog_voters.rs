@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::placement::NodeSet;
 
-/// More voters would slow writes of the catalog down and add little safety.
+/// Maximum number of the catalog's voters. More would slow its writes down and add little safety.
 const VOTERS_MAX: usize = 5;
 
 /// A node of the cluster that was not removed.
@@ -49,7 +49,6 @@ pub fn catalog_voters(nodes: &BTreeMap<u64, CatalogMember>) -> NodeSet {
     voters
 }
 
-/// The voters of a new cluster.
 pub fn initial_catalog_voters(zones: BTreeMap<u64, Option<String>>) -> NodeSet {
     let candidate = |zone| CatalogMember { zone, votes: false, alive: true, caught_up: true };
     catalog_voters(&zones.into_iter().map(|(node, zone)| (node, candidate(zone))).collect())

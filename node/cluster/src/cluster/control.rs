@@ -30,7 +30,7 @@ use super::topology::Topology;
 use crate::cluster::fitness::HealthLimits;
 use crate::peers::{Connector, Peers};
 
-/// Shorter than the shortest election time-out, so that comparing the clocks hardly delays an election.
+/// The control loop's period. It is below the shortest election time-out, so that comparing the clocks hardly delays an election.
 pub const LOOP_INTERVAL: Duration = Duration::from_millis(100);
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the planner runs at least.
@@ -46,7 +46,6 @@ const SLOW_ANSWER: Duration = Duration::from_millis(100);
 /// The candidate and the voters flush the vote, and again when it has won.
 const ANSWERS_PER_ELECTION: u32 = 5;
 
-/// This node as a member of a cluster.
 #[derive(Clone)]
 pub struct ClusterMember {
     pub peers: Arc<Peers>,
@@ -62,15 +61,13 @@ pub type SharedUnfit = Arc<Mutex<Unfit>>;
 pub struct Control {
     pub groups: Arc<RaftGroups>,
     pub clock: Arc<Clock>,
-    /// The data folder.
     pub folder: Arc<dyn Volume>,
     pub health_limits: HealthLimits,
-    /// `None` for a single node.
+    /// This node's membership in the cluster, or `None` for a single node.
     pub member: Option<ClusterMember>,
     pub unfit: SharedUnfit,
     /// A new feature level is used this long after the last node was upgraded.
     pub upgrade_after: Span,
-    /// Whether the cluster gets a shard for each node.
     pub adds_shards: bool,
 }
 
@@ -86,7 +83,7 @@ struct LoopState {
     topology: Topology,
     /// Index of the last applied log entry of the catalog when the topology was read.
     topology_index: Option<u64>,
-    /// Since when this node has had no connection to others.
+    /// Since when each disconnected peer has had no connection to this node.
     disconnected_since: BTreeMap<u64, Instant>,
     /// When the planner was last due.
     planned_at: Option<Instant>,

@@ -81,7 +81,6 @@ pub enum Action {
 }
 
 impl Observed {
-    /// Whether this node stands for election in a group.
     pub fn is_candidate(&self, group: GroupId) -> bool {
         match candidacy(&self.unfit) {
             Candidacy::Never => false,

@@ -43,21 +43,21 @@ impl Default for HealthLimits {
 /// Why a node should not lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum UnfitReason {
-    /// Its clock differs too much from the majority's, or was not compared yet.
+    /// The node's clock differs too much from the majority's, or was not compared yet.
     Clock,
-    /// Its store failed, or its disk hangs.
+    /// The node's store failed, or its disk hangs.
     Store,
-    /// Its disk has little space left.
+    /// The node's disk has little space left.
     Space,
-    /// Its disk is slow.
+    /// The node's disk is slow.
     Slow,
-    /// An operator drained it.
+    /// An operator has drained the node.
     Drained,
-    /// It was removed from the cluster.
+    /// The node was removed from the cluster.
     Removed,
     /// A file of its store is damaged.
     Damaged,
-    /// It cannot use a store of the backup, and another node can.
+    /// The node cannot use a store of the backup, and another node can.
     Blocked,
 }
 
@@ -68,9 +68,9 @@ pub type Unfit = BTreeMap<UnfitReason, String>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Candidacy {
     Never,
-    /// Only in groups in which no other node seems able to win.
+    /// The node stands for election only in groups in which no other node seems able to win.
     WhenLeaderless,
-    /// In all groups. A full or slow disk does not prevent it: all nodes can have one at once, and then no group would
+    /// The node stands in all groups. A full or slow disk does not prevent it: all nodes can have one at once, and then no group would
     /// have a leader.
     Always,
 }
@@ -79,7 +79,7 @@ impl UnfitReason {
     pub const ALL: [Self; 8] =
         [Self::Clock, Self::Store, Self::Space, Self::Slow, Self::Drained, Self::Removed, Self::Damaged, Self::Blocked];
 
-    /// Its name in metrics.
+    /// Returns the metric label for this reason.
     pub fn name(self) -> &'static str {
         match self {
             Self::Clock => "clock",

@@ -23,7 +23,7 @@ use super::topology::Topology;
 
 /// What operators read about a removed node while it still has replicas.
 pub const LEAVING: &str = "it was removed from the cluster; keep it running until other nodes have its replicas";
-/// What they read once a member has confirmed that no group needs it.
+/// What operators read about a removed node once a member has confirmed that no group needs it.
 const UNNEEDED: &str =
     "it was removed from the cluster; stop it, or start it with an empty data folder to add it as a new node";
 

@@ -17,7 +17,7 @@ pub struct Members {
     pub learners: NodeSet,
 }
 
-/// `node` leads the group. `group` is its replica.
+/// Returns the next change of members on the way to `planned`. `node` leads the group, and `group` is its replica.
 pub fn next_change(node: u64, group: &ReplicaStats, planned: &Members) -> Option<Action> {
     let change = |change| Action::ChangeMembers(group.group, change);
     if group.is_joint {

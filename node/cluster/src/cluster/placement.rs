@@ -19,7 +19,6 @@ use quorate_proto::GroupId;
 /// Number of shards that move a replica at the same time. Each sends a snapshot to another node.
 const ACTIVE_MOVES_MAX: usize = 3;
 
-/// A set of node numbers.
 pub type NodeSet = BTreeSet<u64>;
 
 #[derive(Clone, Debug, Default)]
@@ -40,7 +39,7 @@ pub struct PlannerInput {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeState {
-    /// `None`: the node is a zone of its own.
+    /// The node's failure domain. `None` means that the node is a zone of its own.
     pub zone: Option<String>,
     pub reachable: bool,
     /// A drained node keeps its replicas. It gets new ones only if no other node can take them.
@@ -51,7 +50,6 @@ pub struct NodeState {
 pub enum PlannerStep {
     /// All replicas are in the right place.
     Nothing,
-    /// Wait, for this reason.
     Wait(String),
     Move(Move),
 }
@@ -109,7 +107,6 @@ fn next_change(input: &PlannerInput) -> PlannerStep {
     }
 }
 
-/// The placement of the initial shards.
 pub fn initial_placement(
     zones: BTreeMap<u64, Option<String>>,
     replication_factor: usize,
@@ -125,7 +122,6 @@ pub fn initial_placement(
     input.placement
 }
 
-/// Chooses the nodes of new shards.
 pub fn place_new_shards(input: &mut PlannerInput, shards: Range<u16>) {
     for shard in shards {
         input.placement.insert(shard, NodeSet::new());

@@ -13,11 +13,9 @@ pub struct RemovalInput {
     pub dead: NodeSet,
     /// All nodes that were not removed.
     pub nodes: NodeSet,
-    /// Those that answer.
     pub alive: NodeSet,
-    /// The replication factor.
     pub replication_factor: usize,
-    /// Each group by name.
+    /// The health of each group, by name.
     pub groups: BTreeMap<String, GroupHealth>,
 }
 

@@ -191,7 +191,6 @@ impl Topology {
         placement::next_step(&self.healthy_planner_input()) == PlannerStep::Nothing
     }
 
-    /// The nodes of new shards, in the order of the shards.
     pub fn place_new_shards(&self, shards: Range<u16>) -> Vec<NodeSet> {
         if self.nodes.is_empty() {
             return shards.map(|_| NodeSet::from([SINGLE_NODE])).collect();

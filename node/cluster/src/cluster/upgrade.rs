@@ -7,7 +7,6 @@ use quorate_proto::Release;
 
 use super::placement::NodeSet;
 
-/// The next feature level of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NextLevel {
     /// All nodes support this level. The cluster uses it from this time on. Until then, operators can go back to the previous
@@ -17,7 +16,7 @@ pub enum NextLevel {
     HeldBack(u32, NodeSet),
 }
 
-/// `None` if no node supports a newer level than the present one. `nodes`: all nodes of the cluster. `releases`: those of the
+/// Decides on the next feature level. `None` if no node supports a newer one. `nodes`: all nodes of the cluster. `releases`: those of the
 /// nodes that answer.
 pub fn next_level(
     present: u32,

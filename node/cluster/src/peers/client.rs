@@ -159,7 +159,7 @@ impl Connector {
         answers.into_iter().map(name_socket).collect()
     }
 
-    /// The same for the nodes with which this one creates a cluster, or that it joins. All need the same secret.
+    /// Asks the nodes with which this one creates a cluster, or that it joins, for their state. All need the same secret.
     pub async fn ask_initial_nodes(&self, address: &str) -> Vec<Result<NodeInfo, String>> {
         let verify = |response: NodeInfoResponse| {
             let info = decode_info(&response)?;

@@ -27,7 +27,6 @@ pub(super) struct Hop {
 pub(super) struct Route {
     pub(super) first_hop: Hop,
     pub(super) session: Arc<Session>,
-    /// The peer's hello.
     pub(super) hello: Hello,
 }
 

@@ -14,7 +14,7 @@ use quorate_proto::{FeatureLevels, Release};
 use super::node_key::{NodeKey, PublicKey, is_signed_by};
 use super::{Connector, lock};
 
-/// A DNS name and a port.
+/// Maximum length of a peer's address: a DNS name and a port.
 pub(super) const ADDRESS_BYTES_MAX: usize = 260;
 
 /// A peer's version and commit are cut to this length.
@@ -85,7 +85,7 @@ impl LocalNode {
         Ok(hello)
     }
 
-    /// The same without the signature, which is valid for one connection only. The node next to the sender checks it.
+    /// Checks a relayed hello except for its signature, which is valid for one connection only. The node next to the sender checks that.
     pub(super) fn check_relayed_hello(&self, hello: Option<Hello>, expected: Option<u64>) -> Result<Hello, String> {
         let Some(hello) = hello else { return Err("it sent no hello".to_owned()) };
         if hello.cluster != self.cluster {

@@ -42,7 +42,7 @@ pub(super) struct Link {
 
 struct Routes {
     direct: Option<Arc<Route>>,
-    /// While there is a relayed route, requests use it.
+    /// The route through a relay. While it exists, requests use it.
     relayed: Option<Arc<Route>>,
     /// Why the last direct connection, or the last attempt, has failed.
     failure: String,
@@ -304,7 +304,7 @@ impl Link {
     }
 }
 
-/// Between half and all of the delay, so that nodes that lost the same peer do not reconnect at the same time.
+/// Returns between half and all of the delay, so that nodes that lost the same peer do not reconnect at the same time.
 fn with_jitter(delay: Duration) -> Duration {
     let mut random = [0];
     // If this fails, half of the delay is fine.

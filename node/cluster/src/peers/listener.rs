@@ -41,12 +41,12 @@ impl PeerListener {
         })
     }
 
-    /// Also accepts requests of peers from now on. Call it once.
+    /// Starts to accept requests of peers. Call it once.
     pub fn accept_peers(&self, peers: Arc<Peers>, handler: RequestHandler) {
         drop(self.peers.set((peers, handler)));
     }
 
-    /// Also accepts new nodes from now on. Call it once.
+    /// Starts to accept new nodes. Call it once.
     pub fn accept_new_nodes(&self, handler: Arc<dyn JoinHandler>) {
         drop(self.join_handler.set(handler));
     }

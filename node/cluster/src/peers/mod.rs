@@ -47,7 +47,6 @@ pub use secret::{ClusterSecret, ProofOf};
 pub use serve::RequestHandler;
 pub use skew::Skew;
 
-/// The connections of this node to its peers.
 pub struct Peers {
     local: Arc<LocalNode>,
     address_book: Arc<AddressBook>,
@@ -69,7 +68,7 @@ pub struct PeerStats {
     pub address: String,
     /// Why the peer is not connected.
     pub disconnected: Option<String>,
-    /// Set while the peer is connected through a relay.
+    /// The broken direct link, set while the peer is connected through a relay.
     pub broken_link: Option<BrokenLink>,
     /// How often this node connected to the peer.
     pub connects: u64,
@@ -96,7 +95,6 @@ impl Peers {
         Arc::new(Self { local: Arc::new(local), address_book: Arc::default(), removed: watch::Sender::default() })
     }
 
-    /// Id of the cluster.
     pub fn cluster(&self) -> &str {
         &self.local.cluster
     }
@@ -238,7 +236,6 @@ impl Peers {
         lock(&self.local.known_keys).clone_from(keys);
     }
 
-    /// The public key of this node.
     pub fn key(&self) -> PublicKey {
         self.local.key.public()
     }

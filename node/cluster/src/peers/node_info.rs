@@ -17,7 +17,7 @@ pub struct ClusterProposal {
     pub shards: u16,
     /// Number of replicas of each shard.
     pub replication_factor: u16,
-    /// Sorted by address. The first is node 1.
+    /// The nodes, sorted by address. The first is node 1.
     pub nodes: Vec<Node>,
 }
 
@@ -28,7 +28,6 @@ impl ClusterProposal {
     }
 }
 
-/// The bootstrap progress of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BootstrapStage {
     New,
@@ -48,11 +47,9 @@ pub struct NodeInfo {
     pub node: Node,
     /// Number of initial nodes (setting `cluster.bootstrap_expect`).
     pub expect: u16,
-    /// Number of initial shards.
     pub shards: u16,
     /// Number of replicas of each shard.
     pub replication_factor: u16,
-    /// The feature levels that the node supports.
     pub levels: FeatureLevels,
     pub stage: BootstrapStage,
 }
@@ -63,7 +60,6 @@ pub struct Identity {
     pub cluster: [u8; 16],
     /// This node's number.
     pub node: u64,
-    /// Number of initial shards.
     pub shards: u16,
     /// Number of replicas of each shard.
     pub replication_factor: u16,

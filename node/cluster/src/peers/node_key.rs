@@ -11,7 +11,6 @@ use ring::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
 
 pub type PublicKey = [u8; 32];
 
-/// The key of this node.
 pub struct NodeKey(Ed25519KeyPair);
 
 impl NodeKey {
@@ -61,7 +60,6 @@ impl NodeKey {
     }
 }
 
-/// Whether the node with this key has signed the hello for this connection.
 pub(super) fn is_signed_by(key: PublicKey, hello: &Hello, session: &TlsSession) -> bool {
     UnparsedPublicKey::new(&ED25519, key).verify(&signed_bytes(hello, session), &hello.signature).is_ok()
 }

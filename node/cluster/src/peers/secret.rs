@@ -15,9 +15,9 @@ pub struct ClusterSecret(pub Live<Result<Vec<u8>, String>>);
 /// What a node proves with the secret. A proof for one purpose is invalid for the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProofOf {
-    /// That it may join the cluster.
+    /// A proof that a node may join the cluster.
     Node,
-    /// That it belongs to the same cluster.
+    /// A proof that the answering node belongs to the same cluster.
     NodeInfo,
 }
 
@@ -37,7 +37,6 @@ impl ClusterSecret {
         Ok(self.mac(purpose, message)?.finalize().into_bytes().to_vec())
     }
 
-    /// Checks the proof of another node.
     pub fn verify(&self, purpose: ProofOf, message: &[u8], proof: &[u8]) -> Result<(), String> {
         if proof.is_empty() {
             return Err("it has no cluster.secret_file; set the same one on all nodes".to_owned());

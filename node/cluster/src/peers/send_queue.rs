@@ -34,7 +34,7 @@ impl<T> SendQueue<T> {
         Self { state: Mutex::new(state), changed: Notify::new() }
     }
 
-    /// `bytes`: the item's size.
+    /// Queues an item of this size, unless the queue is full or closed.
     pub(super) fn push(&self, bytes: usize, item: T) -> Result<(), FullOrClosed> {
         let mut state = lock(&self.state);
         let fits = state.items.len() < QUEUE_ITEMS_MAX && state.bytes.saturating_add(bytes) <= QUEUE_BYTES_MAX;
@@ -53,7 +53,6 @@ impl<T> SendQueue<T> {
         self.changed.notify_one();
     }
 
-    /// Drops all items.
     pub(super) fn close(&self) {
         let mut state = lock(&self.state);
         state.closed = true;

@@ -143,14 +143,13 @@ fn not_in_a_cluster() -> Status {
     Status::unavailable("it does not belong to a cluster yet")
 }
 
-/// The stream of one peer.
 struct IncomingStream {
     clock: Arc<Clock>,
     handler: RequestHandler,
     queue: SendQueue<Response>,
     /// The peer's clock when it sent its last batch, and this node's clock when it received it.
     last_request_ms: Mutex<(i64, i64)>,
-    /// For the next batch of responses.
+    /// The padding to add to the next batch of responses.
     padding_bytes: AtomicUsize,
     active_requests: AtomicUsize,
     active_request_bytes: AtomicUsize,
@@ -246,7 +245,7 @@ struct ActiveRequest {
 }
 
 impl ActiveRequest {
-    /// `None` if there are too many.
+    /// Counts a new request on the stream, or returns `None` if too many are active.
     fn start(stream: &Arc<IncomingStream>, bytes: usize) -> Option<Self> {
         let requests = stream.active_requests.fetch_add(1, Ordering::Relaxed);
         let total_bytes = stream.active_request_bytes.fetch_add(bytes, Ordering::Relaxed);

@@ -68,7 +68,7 @@ impl PendingRequests {
         Some(request)
     }
 
-    /// Returns the number of the new request.
+    /// Adds a pending request, and returns its number.
     fn add(&mut self, group: GroupId, result: oneshot::Sender<CallResult>) -> Result<u64, String> {
         if let Some(reason) = &self.close_reason {
             return Err(reason.clone());
@@ -155,7 +155,6 @@ impl Session {
         Some(requests)
     }
 
-    /// Returns a response to the caller of its request.
     pub(super) fn complete(&self, response: Response) {
         let Some(request) = lock(&self.pending).remove(response.number) else { return };
         let error = |may_have_run, why| Err(PeerCallError { peer: self.peer, may_have_run, why });
@@ -169,7 +168,7 @@ impl Session {
         drop(request.result.send(result));
     }
 
-    /// All pending requests fail.
+    /// Closes the session. All pending requests fail.
     pub(super) fn close(&self, reason: &str) {
         self.queue.close();
         let mut pending = lock(&self.pending);

@@ -3,13 +3,16 @@
 //! The peer reads its system clock. This node reads its uptime, so that estimates stay right when its system clock is set.
 //!
 //! The estimate is wrong by at most half of the round-trip time. So the fastest round trip of the last seconds gives the best one.
+//!
+//! For example, a request leaves at 100 ms, and its response arrives at 120 ms with the peer's reading of 150 ms. The peer read its clock
+//! at about 110 ms, so it is 40 ms ahead, give or take 10 ms.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 
 use agentprocess::time::Timestamp;
 
-/// Older round trips are ignored.
+/// Round trips older than this are ignored.
 const MAX_AGE: Duration = Duration::from_secs(10);
 /// Only the fastest round trip of each interval is kept.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -54,7 +57,7 @@ pub(super) fn ahead_of_voters<'a>(
     })
 }
 
-/// See [`super::Peers::clock_is_confirmed`].
+/// Whether other nodes confirm this node's clock. See [`super::Peers::clock_is_confirmed`].
 pub(super) fn is_confirmed<'a>(
     node: u64,
     peers: &BTreeMap<u64, Skew>,
@@ -126,7 +129,7 @@ impl SkewEstimator {
         }
     }
 
-    /// `None` if there was no recent round trip.
+    /// Estimates the peer's clock skew, or returns `None` if there was no recent round trip.
     pub(super) fn estimate(&self, now: Instant) -> Option<Skew> {
         let recent = self.0.iter().filter(|(start, _)| now.saturating_duration_since(*start) <= MAX_AGE);
         // Prefers the latest of equally fast ones, since clocks drift.

@@ -35,7 +35,6 @@ const NO_GROUP: [u8; 2] = [0xff; 2];
 /// Position of the state machine's tag in a state key, after the group and the generation.
 const TAG: usize = 6;
 
-/// Maximum number of shards in a cluster.
 pub const SHARDS_MAX: u16 = 4096;
 
 /// A key of [`Table::Meta`](super::Table::Meta).
@@ -49,7 +48,7 @@ pub enum MetaKey {
     Diverged,
     LastDeletion,
     LastScrub,
-    /// Only in the store with the end of the backup, during a recovery.
+    /// A key that exists only during a recovery, in the store with the end of the backup.
     Recovery,
     /// A restored cluster has taken over the stores of this node's cluster.
     Replaced,
@@ -100,7 +99,6 @@ pub fn log(group: GroupId, index: u64) -> Vec<u8> {
     key
 }
 
-/// Index of the log entry with this key.
 pub fn log_index(key: &[u8]) -> Option<u64> {
     key.get(2..)?.try_into().ok().map(u64::from_be_bytes)
 }
@@ -111,7 +109,6 @@ pub fn log_range(group: GroupId, start: u64, end: Option<u64>) -> Range<Vec<u8>>
     log(group, start)..end
 }
 
-/// The prefix of all keys in one generation of a group's state.
 pub fn state_prefix(group: GroupId, generation: u32) -> Vec<u8> {
     let mut prefix = group_bytes(group).to_vec();
     prefix.extend(generation.to_be_bytes());

@@ -28,7 +28,6 @@ pub enum Table {
 
 pub const TABLES: [Table; 3] = [Table::Log, Table::State, Table::Meta];
 
-/// Health of a store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StoreHealth {
     /// The error of a failed write or flush. The content of the disk is unknown then, so all later writes fail.
@@ -41,7 +40,6 @@ pub struct StoreHealth {
     pub running_flush: Duration,
     /// Number of flushes since the start.
     pub flush_count: u64,
-    /// Total duration of these flushes.
     pub flush_total: Duration,
     /// Number of changes in all batches since the start.
     pub written_keys: u64,
@@ -53,7 +51,7 @@ pub struct StoreHealth {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// Key and value.
+    /// Stores a value under a key.
     Put(Table, Vec<u8>, Vec<u8>),
     Delete(Table, Vec<u8>),
     DeleteRange(Table, Range<Vec<u8>>),
@@ -99,7 +97,7 @@ pub enum EngineError {
 
 pub type Result<T> = std::result::Result<T, EngineError>;
 
-/// For [`Engine::scrub`].
+/// The limits of one call of [`Engine::scrub`].
 #[derive(Clone, Copy, Debug)]
 pub struct ScrubLimits {
     /// The scrub leaves this much of the disk free.
@@ -147,7 +145,6 @@ pub trait EngineRead: Send + Sync {
     fn scan(&self, table: Table, range: Range<Vec<u8>>, reverse: bool, limit: usize) -> Result<Vec<Row>>;
 }
 
-/// Callback of [`Engine::flush`].
 pub type FlushCallback = Box<dyn FnOnce(Result<()>) + Send>;
 
 pub trait Engine: EngineRead + 'static {

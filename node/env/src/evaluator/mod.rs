@@ -15,7 +15,7 @@ pub use response::parse_response;
 
 /// A service that answers questions.
 pub trait Endpoint: Send + Sync {
-    /// Makes one try.
+    /// Sends one request to the evaluator, without a retry.
     fn ask<'a>(&'a self, request: &'a EvaluatorRequest) -> BoxFuture<'a, Result<Evaluated, EvaluatorError>>;
 }
 
@@ -30,7 +30,6 @@ pub struct EvaluatorRequest {
 /// The answers, one to each question.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Evaluated {
-    /// Name of the model.
     pub model: String,
     pub answers: Vec<Answer>,
     /// The number of tokens that the model has used, if it is known.
@@ -40,7 +39,7 @@ pub struct Evaluated {
 /// Why an evaluator did not answer.
 #[derive(Debug, thiserror::Error)]
 pub enum EvaluatorError {
-    /// Without the URL, which can contain a secret.
+    /// The evaluator did not respond. The error omits the URL, which can contain a secret.
     #[error("no response: {0}")]
     NoResponse(Box<dyn std::error::Error + Send + Sync>),
     #[error("status {0}")]

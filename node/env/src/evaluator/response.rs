@@ -8,7 +8,7 @@ use quorate_proto::Answer;
 use super::EvaluatorError;
 use crate::evaluator::Evaluated;
 
-/// Longer numbers are refused, since verdicts are stored in run data.
+/// Maximum length of a number. Longer ones are refused, since verdicts are stored in run data.
 const NUMBER_CHARS_MAX: usize = 32;
 const MODEL_CHARS_MAX: usize = 200;
 

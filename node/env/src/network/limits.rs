@@ -2,32 +2,32 @@
 
 use std::time::Duration;
 
-/// A request or response. Larger than the largest command of `raft`.
+/// Maximum size of a request or response. It is larger than the largest command of `raft`.
 pub const BODY_BYTES_MAX: usize = 18 << 20;
-/// A larger body is sent alone.
+/// Maximum size of a batch. A larger body is sent alone.
 pub const BATCH_BYTES_MAX: usize = 1 << 20;
 pub const BATCH_ITEMS_MAX: usize = 4096;
-/// A gRPC message: the largest batch with its framing.
+/// Maximum size of a gRPC message: the largest batch with its framing.
 pub const MESSAGE_BYTES_MAX: usize = BODY_BYTES_MAX + (1 << 20);
 
-/// Requests or responses that wait to be sent on one stream.
+/// Maximum number of requests or responses that wait to be sent on one stream.
 pub const QUEUE_ITEMS_MAX: usize = 16384;
 pub const QUEUE_BYTES_MAX: usize = 64 << 20;
-/// Requests to one peer without a response yet.
+/// Maximum number of requests to one peer without a response yet.
 pub const PENDING_REQUESTS_MAX: usize = 16384;
-/// The same for one group, so that a group that does not respond cannot block the others.
+/// Maximum number of pending requests for one group, so that a group that does not respond cannot block the others.
 pub const PENDING_GROUP_REQUESTS_MAX: usize = 4096;
-/// Requests that are processed for one peer at the same time.
+/// Maximum number of requests that are processed for one peer at the same time.
 pub const ACTIVE_REQUESTS_MAX: usize = 16384;
 pub const ACTIVE_REQUEST_BYTES_MAX: usize = 128 << 20;
-/// Incoming connections.
+/// Maximum number of incoming connections.
 pub const CONNECTIONS_MAX: usize = 256;
 
-/// For each step of a new connection: the lookup of the name, the handshakes of TCP and TLS, and the hellos.
+/// Time limit for each step of a new connection: the lookup of the name, the handshakes of TCP and TLS, and the hellos.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-/// Adding a node is a write to the catalog.
+/// Time limit for joining, which needs a write to the catalog.
 pub const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
-/// HTTP/2 pings detect a broken connection within the sum of both.
+/// The interval of HTTP/2 pings. They detect a broken connection within this interval plus their time-out.
 pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(500);
 pub const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause before the next attempt to connect.
@@ -42,7 +42,7 @@ pub const PADDING_BYTES: usize = 10 << 10;
 /// How often an idle connection compares the clocks.
 pub const CLOCK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Flow control of HTTP/2.
+/// The HTTP/2 flow-control window of a stream.
 pub const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 pub const CONNECTION_WINDOW_BYTES: u32 = 8 << 20;
 pub const FRAME_BYTES_MAX: u32 = 256 << 10;

@@ -107,7 +107,6 @@ pub fn error_text(status: &Status) -> String {
     }
 }
 
-/// The error with its sources, in one line.
 pub fn error_chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();

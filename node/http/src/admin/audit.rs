@@ -69,7 +69,6 @@ pub(super) async fn keys(
     Ok(Json(admin.operations.audit_keys(&caller).await?))
 }
 
-/// A response with the lines of an export.
 pub fn json_lines(lines: LineStream) -> Response {
     let body = transfer::body_of_unknown_length(lines, ConnectionLimits::default().stall_timeout);
     ([(CONTENT_TYPE, "application/x-ndjson")], body).into_response()

@@ -63,7 +63,7 @@ pub(super) async fn gate(
     Ok(Json(admin.operations.cluster_gate(&caller, query).await?))
 }
 
-/// For hooks and probes, which have no token. Like `/readyz`, it tells nothing about runs. A check asks all nodes, so only one runs
+/// The gate's route for hooks and probes, which have no token. It tells nothing about runs. A check asks all nodes, so only one runs
 /// at a time.
 pub(super) fn gate_probe(check: CheckGate) -> Router {
     let turn = Arc::new(Mutex::new(()));

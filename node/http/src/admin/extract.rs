@@ -49,7 +49,7 @@ macro_rules! allowed {
     };
 }
 
-/// Also checks the process in the path, so that its refusal comes before that of the body.
+/// Defines an extractor that also checks the process in the path, so that its refusal comes before that of the body.
 macro_rules! allowed_for_process {
     ($($role:ty),+) => {$(
         impl FromRequestParts<Arc<Admin>> for Allowed<$role> {

@@ -22,7 +22,7 @@ use super::extract::JsonChange;
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The threads of this process that rehearse at once.
 static THREADS: Semaphore = Semaphore::const_new(2);
-/// Each organization uses one thread at most.
+/// A semaphore for each organization, so that its rehearsals use one thread at most.
 static ORGANIZATIONS: Mutex<BTreeMap<String, Weak<Semaphore>>> = Mutex::new(BTreeMap::new());
 
 /// Rehearses a PROCESS.md: plays the moves, and says who can act next. Creates no run and notifies nobody.

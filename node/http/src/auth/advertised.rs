@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::Authenticator;
 use super::config::{IssuerConfig, KindConfig, RuleConfig};
 
-/// They ask for facts about a person, not for access to this server. Some issuers refuse them to clients without a person.
+/// Scopes that ask for facts about a person, not for access to this server. Some issuers refuse them to clients without a person.
 const OPENID_SCOPES: [&str; 6] = ["openid", "email", "profile", "address", "phone", "offline_access"];
 
 impl Authenticator {

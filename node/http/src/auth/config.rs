@@ -136,7 +136,6 @@ pub struct RuleConfig {
     /// The processes that an agent imports and publishes. With this or one of the next two, it can do nothing else.
     #[serde(default)]
     pub publishes: BTreeSet<String>,
-    /// Whether an agent reads the status of the cluster.
     #[serde(default)]
     pub cluster_status: bool,
     /// Whether an agent starts backups.

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::config::AuthConfig;
 
-/// Not a URL: nobody can sign in at this issuer.
+/// The issuer of development tokens. It is not a URL, since nobody can sign in there.
 pub const ISSUER: &str = "urn:quorate:dev";
 pub const AUDIENCE: &str = "urn:quorate:dev:server";
 /// The client id of human tokens. The settings list it as a client with an interactive login.
@@ -39,7 +39,6 @@ pub struct DevToken {
 
 #[derive(Clone, Debug)]
 pub enum DevIdentity {
-    /// An agent's id.
     Agent(String),
     /// A human's e-mail address, which is also the id.
     Human(String),
@@ -71,7 +70,6 @@ impl DevIssuer {
         Ok(Self { key, settings, config })
     }
 
-    /// Whether the data folder has an issuer.
     pub fn exists(dir: &Path) -> std::io::Result<bool> {
         dir.join(KEY_FILE).try_exists()
     }

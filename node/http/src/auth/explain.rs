@@ -36,7 +36,7 @@ pub struct Check {
 pub struct RuleMatch {
     pub rule: String,
     pub matches: bool,
-    /// Empty if the rule matches.
+    /// The conditions that are not met. Empty if the rule matches.
     pub unmet: Vec<Unmet>,
 }
 

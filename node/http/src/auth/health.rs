@@ -23,7 +23,7 @@ use super::Authenticator;
 use super::issuer::Issuer;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// One or two refusals in a row are the mistake of a client.
+/// The number of refusals in a row that suggests wrong settings. One or two are the mistake of a client.
 const REFUSALS_MIN: u32 = 3;
 /// An accepted token shows for this time that the settings work. A refused one shows the opposite.
 const EVIDENCE_TTL: Duration = Duration::from_mins(15);
@@ -82,7 +82,7 @@ pub(super) struct Outage {
 }
 
 impl Authenticator {
-    /// For `/readyz` and the status of the cluster.
+    /// Returns the problems of all issuers, for `/readyz` and the cluster's status.
     pub fn problems(&self) -> Vec<String> {
         self.issuers.iter().filter_map(problem).collect()
     }

@@ -12,7 +12,7 @@ use super::health::Outage;
 use super::issuer::Refusal;
 use super::provider::{Provider, TIMEOUT};
 
-/// Requests at the same time. Invented tokens cause requests, too.
+/// Maximum number of concurrent requests. Invented tokens cause requests, too.
 const CONCURRENT_MAX: usize = 16;
 
 pub struct Introspection {

@@ -17,16 +17,16 @@ use super::{AuthError, TokenFault, unverified_claims};
 
 pub struct Issuer {
     pub config: IssuerConfig,
-    /// If people can sign in with this issuer.
+    /// The sign-in flow, if people can sign in with this issuer.
     pub sign_in: Option<SignIn>,
     pub(super) verdicts: Verdicts,
     verifier: Verifier,
 }
 
 enum Verifier {
-    /// Verifies signatures.
+    /// Verifies a token's signature with the issuer's keys.
     Keys(KeySource),
-    /// Asks the issuer.
+    /// Asks the issuer about each token.
     Introspection(Box<Introspection>),
 }
 
@@ -81,7 +81,7 @@ impl Issuer {
         key.is_some_and(|key| signed_claims(token, &key, header.alg).is_ok())
     }
 
-    /// For an issuer that is asked about each token: waits until it can be asked.
+    /// Waits for a permit to ask the issuer about a token. Returns `None` for an issuer that uses keys instead of introspection.
     pub async fn permit(&self) -> Result<Option<SemaphorePermit<'_>>, Refusal> {
         match &self.verifier {
             Verifier::Keys(_) => Ok(None),

@@ -12,7 +12,7 @@ use super::provider::Provider;
 
 /// Keys older than this are fetched again.
 const REFRESH_AFTER: Duration = Duration::from_mins(10);
-/// Older keys are never used, even if the issuer is unreachable: otherwise a revoked key could stay valid forever.
+/// Maximum age of cached keys, even if the issuer is unreachable. Otherwise a revoked key could stay valid forever.
 const STALE_MAX: Duration = Duration::from_hours(24);
 /// Minimum time between two fetches, so that tokens with invented key ids cause no load at the issuer.
 const FETCH_INTERVAL_MIN: Duration = Duration::from_secs(10);
@@ -54,7 +54,7 @@ impl KeySource {
         }
     }
 
-    /// The same without a call to the issuer.
+    /// Finds a key without a call to the issuer.
     pub fn find_cached(&self, kid: Option<&str>, algorithm: Algorithm) -> Option<DecodingKey> {
         match self {
             Self::Fixed(keys) => keys.find(kid, algorithm).cloned(),

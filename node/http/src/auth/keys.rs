@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::config::SignatureAlgorithm;
 
-/// Further keys of an issuer are ignored.
+/// Maximum number of keys per issuer. Further ones are ignored.
 const KEYS_MAX: usize = 100;
 
 /// The signature keys of a JWK set. Other keys in it are ignored.
@@ -39,7 +39,7 @@ impl KeySet {
     }
 }
 
-/// `None` if the key does not verify signatures with a supported algorithm. Also checks key lengths: the verifier
+/// Parses a JWK, or returns `None` if it does not verify signatures with a supported algorithm. Also checks key lengths: the verifier
 /// expects valid ones.
 fn parse_key(key: &Value) -> Option<Key> {
     let jwk: Jwk = serde_json::from_value(key.clone()).ok()?;

@@ -43,11 +43,11 @@ use token_cache::TokenCache;
 pub use token_fault::TokenFault;
 pub(crate) use validity::RESOURCE_QUERIES;
 
-/// Enough for the most groups that a token can have, with ids of Entra ID.
+/// Maximum size of a token. It fits the most groups that a token can have, with ids of Entra ID.
 const TOKEN_BYTES_MAX: usize = 60 * 1024;
 /// Each token is checked again after this time, so that a revoked key or token stops working soon.
 const ACCEPTED_TTL: Duration = Duration::from_mins(1);
-/// For tokens that an issuer was asked about. Otherwise each repeated call would ask it again.
+/// How long a token that introspection refused is cached. Otherwise each repeated call would ask the issuer again.
 const REFUSED_TTL: Duration = Duration::from_secs(10);
 
 /// Why a caller is refused. The caller sees this text; details are in the log.
@@ -59,7 +59,7 @@ pub enum AuthError {
     /// 403. The token is valid, but the identity rules do not accept it.
     #[error("the access token is valid, but this server grants no access to its owner")]
     NoIdentity,
-    /// 403. Without the groups, the caller would miss work without noticing.
+    /// The token omits its groups because there are too many (403). Without them, the caller would miss work without noticing.
     #[error(
         "the token issuer left the groups out of the token, because there are too many; an administrator must limit the \
          token to the groups that are assigned to this application, or use app roles"
@@ -68,18 +68,18 @@ pub enum AuthError {
     /// 503. The issuer does not answer.
     #[error("the server cannot check the access token, because the token issuer does not answer; try again later")]
     Unavailable,
-    /// 503.
+    /// The catalog did not answer, which gives status 503.
     #[error("this node cannot check the agent key, because it does not reach the catalog's leader; try again later")]
     CatalogUnavailable,
-    /// 403.
+    /// The token is only for the administration API (403).
     #[error("this token is only for the administration API; to work on runs, use the key or token of an agent")]
     Machine,
-    /// 403. The agent must not take this for a fault of its own token.
+    /// The gateway's token is refused (403). The agent must not take this for a fault of its own token.
     #[error(
         "the gateway's own token is not that of an agent in this organization, or has expired; its operator must replace it"
     )]
     Gateway,
-    /// 403. An agent that has the token of a person could approve its own calls.
+    /// A person's token was sent through a gateway (403). An agent that has such a token could approve its own calls.
     #[error(
         "a gateway takes only the token of an agent, and this is a person's; use an agent key or an assistant's sign-in"
     )]
@@ -87,7 +87,7 @@ pub enum AuthError {
 }
 
 impl AuthError {
-    /// For metrics.
+    /// Returns the metric label for this error.
     pub fn reason(&self) -> &'static str {
         match self {
             Self::Invalid(fault) => fault.as_str(),
@@ -107,11 +107,11 @@ pub struct Authenticator {
     leeway_s: u64,
     scopes: Vec<String>,
     accepted: TokenCache<Caller>,
-    /// Only tokens that an issuer was asked about.
+    /// The cache of refused tokens. It holds only tokens that an issuer was asked about.
     refused: TokenCache<AuthError>,
     seen_groups: Arc<SeenGroups>,
     people: Arc<People>,
-    /// For agent keys. The authenticator must not keep the store open.
+    /// The API that verifies agent keys. It is weak, since the authenticator must not keep the store open.
     api: Arc<OnceLock<Weak<Api>>>,
     metrics: ProviderMetrics,
 }
@@ -229,7 +229,7 @@ impl Authenticator {
         outcome.map(|(caller, _)| caller)
     }
 
-    /// Also returns when the token expires.
+    /// Verifies a token, and returns its caller and when it expires.
     async fn caller(&self, issuer: &Issuer, token: &str) -> Result<(Caller, Duration), Refusal> {
         let claims = issuer.claims(token).await.inspect_err(|refusal| {
             if refusal.error == AuthError::Invalid(TokenFault::AlgorithmNotAllowed) && issuer.has_signed(token) {
@@ -258,7 +258,7 @@ impl Authenticator {
         Ok((caller, validity::expires(&claims, self.leeway_s)))
     }
 
-    /// If a known issuer has signed the token, its name in the settings may be mistyped.
+    /// Records a token of an unknown issuer. If a known issuer has signed it, the issuer's name in the settings may be mistyped.
     fn record_unknown_issuer(&self, token: &str) {
         if token.len() <= TOKEN_BYTES_MAX
             && let Some(issuer) = self.issuers.iter().find(|issuer| issuer.has_signed(token))

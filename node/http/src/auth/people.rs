@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::Authenticator;
 
-/// In characters.
+/// Maximum length of a person's name, in characters.
 const NAME_MAX: usize = 100;
 
 type Listener = Box<dyn Fn(&Caller, Option<String>) + Send + Sync>;
@@ -33,7 +33,7 @@ impl Authenticator {
     }
 }
 
-/// From the standard claims (OIDC Core §5.1). Without parentheses, which could feign the address that follows the name.
+/// Reads a person's name from the standard claims (OIDC Core §5.1). Drops parentheses, which could fake the address after the name.
 fn name(claims: &Value) -> Option<String> {
     let claim = |name: &str| claims.get(name).and_then(Value::as_str).unwrap_or_default();
     let names = [claim("name").to_owned(), format!("{} {}", claim("given_name"), claim("family_name"))];

@@ -15,7 +15,7 @@ const DATE_PRECISION_S: u64 = 1;
 
 pub struct IssuerProbe {
     issuer: Issuer,
-    /// For the keys or for introspection. `None` if the keys are in the settings and nobody signs in.
+    /// The provider to ask for keys or introspection. `None` if the keys are in the settings and nobody signs in.
     provider: Option<Provider>,
 }
 
@@ -59,7 +59,7 @@ impl IssuerProbe {
         }
     }
 
-    /// Also says where it is from.
+    /// Returns the issuer's key set, and where it is from.
     async fn key_set(&self) -> Result<(Value, String), String> {
         let config = &self.issuer.config;
         if let (Some(_), Some(provider)) = (&config.jwks_url, &self.provider) {
@@ -152,7 +152,7 @@ impl IssuerProbe {
     }
 }
 
-/// Seconds since 1970.
+/// Parses an HTTP date into seconds since 1970.
 fn parse_date(text: &[u8]) -> Option<u64> {
     let date = jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(text).ok()?;
     u64::try_from(date.as_second()).ok()

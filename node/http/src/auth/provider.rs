@@ -27,7 +27,7 @@ const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(2);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 const ERROR_CHARS_MAX: usize = 500;
 
-/// For forms. Some issuers do not decode the credentials of a client, so only what must be encoded is.
+/// The characters to encode in forms. Some issuers do not decode a client's credentials, so the set is minimal.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// One URL of a token issuer.
@@ -48,7 +48,7 @@ pub struct Provider {
 struct Discovery {
     /// Trusts the system's authorities, and sends no token.
     client: reqwest::Client,
-    /// From then on, a failure is an outage, and no reason to ask the API server.
+    /// Whether discovery has ever answered. From then on, a failure is an outage, and no reason to ask the API server.
     has_answered: AtomicBool,
 }
 

@@ -170,7 +170,7 @@ fn string(source: &SourceConfig, claims: &Value, what: &str) -> Result<Option<St
     }
 }
 
-/// `None` without the setting. Without the claim, the set is empty: the agent may then work on no process, rather than
+/// Reads a set from a claim. `None` without the setting. Without the claim it is empty: the agent may then work on no process, rather than
 /// on all.
 fn string_set(source: Option<&SourceConfig>, claims: &Value, what: &str) -> Result<Option<BTreeSet<String>>, String> {
     let Some(source) = source else { return Ok(None) };

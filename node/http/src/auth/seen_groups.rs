@@ -5,7 +5,6 @@ use std::sync::{Mutex, PoisonError};
 
 use quorate_proto::Caller;
 
-/// Groups beyond this number are not recorded.
 const GROUPS_MAX: usize = 100_000;
 
 /// Pairs of organization and group.

@@ -25,9 +25,9 @@ use super::{AuthError, Authenticator, TokenFault, identify, now, unverified_clai
 
 /// How long the issuer's addresses are kept.
 const KEEP: Duration = Duration::from_mins(10);
-/// After a failure, the issuer is not asked for this time.
+/// How long the issuer is not asked after a failure.
 const PAUSE: Duration = Duration::from_secs(5);
-/// Codes that are exchanged at the same time.
+/// Maximum number of authorization codes that are exchanged at the same time.
 const CONCURRENT_MAX: usize = 16;
 
 /// What the second step needs from the first. The browser keeps it meanwhile.
@@ -296,7 +296,7 @@ impl SignIn {
         faults.first().map_or(Ok(()), |fault| Err(Refusal::invalid(*fault, format!("the ID token: {fault}"))))
     }
 
-    /// Callers at the same time share one request.
+    /// Returns the issuer's endpoints. Concurrent callers share one request.
     async fn endpoints(&self) -> Result<Arc<Endpoints>, Refusal> {
         let mut known = self.endpoints.lock().await;
         let is_recent = |(at, result): &Discovery| at.elapsed() < if result.is_ok() { KEEP } else { PAUSE };

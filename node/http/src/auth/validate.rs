@@ -24,7 +24,7 @@ const OWN_PARAMETERS: [&str; 9] = [
 ];
 
 impl AuthConfig {
-    /// `environment` holds the secrets.
+    /// Validates the settings of authentication. `environment` holds the secrets.
     pub fn validate(&self, environment: &BTreeMap<String, String>, errors: &mut Errors) {
         if self.leeway_s > LEEWAY_S_MAX {
             errors.add("auth.leeway_s", format!("must be at most {LEEWAY_S_MAX}"));

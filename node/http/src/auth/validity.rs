@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::TokenFault;
 use super::config::IssuerConfig;
 
-/// These choose the listed tools of a server or gateway. A token for a URL with one of them is a token for the URL without it.
+/// Queries that choose the listed tools of a server or gateway. A token for a URL with one of them is valid for the URL without it.
 pub const RESOURCE_QUERIES: [&str; 3] = ["?tools=all", "?tools=none", "?tools=steps"];
 
 /// Every reason to refuse the token.
@@ -49,7 +49,7 @@ fn names(audience: &str, accepted: &str) -> bool {
     audience.strip_prefix(accepted).is_some_and(|rest| rest.is_empty() || RESOURCE_QUERIES.contains(&rest))
 }
 
-/// The claim is one string or a list.
+/// Whether the token's `aud` claim, a string or a list, has an accepted audience.
 fn has_audience(claims: &Value, accepted: &[String]) -> bool {
     let is_accepted = |value: &Value| value.as_str().is_some_and(|value| accepted.iter().any(|one| names(value, one)));
     match claims.get("aud") {

@@ -1,6 +1,6 @@
 //! Drops the arguments of a tool call from a body that is too large, so that the call can still be answered.
 
-/// A message without arguments is far shorter than this.
+/// Maximum size of a message without its arguments. Real ones are far shorter.
 const MESSAGE_BYTES_MAX: usize = 64 * 1024;
 /// How deep `arguments` are nested: in `params` of the message.
 const ARGUMENTS_DEPTH: usize = 2;

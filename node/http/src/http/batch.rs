@@ -61,7 +61,7 @@ pub async fn answer(request: Request, next: Next) -> Response {
     ([(CONTENT_TYPE, JSON_MIME_TYPE)], Body::from_stream(list.map(Ok::<Bytes, Infallible>))).into_response()
 }
 
-/// `None` for a notification.
+/// Answers one message of a batch. Returns `None` for a notification.
 async fn answer_one(parts: Parts, message: Bytes, next: Next) -> Option<Bytes> {
     if is_batch(&message) {
         return failure(None, ErrorData::invalid_request("a batch cannot contain another one", None));

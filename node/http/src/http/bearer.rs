@@ -27,11 +27,11 @@ use crate::auth::{AuthError, Authenticator, RESOURCE_QUERIES};
 
 /// Bodies without a `Content-Length` count as this many bytes.
 pub const UNKNOWN_LENGTH: u64 = 1 << 20;
-/// Names the extensions that a client implements.
+/// The header that names the extensions that a client implements.
 pub const PROFILES_HEADER: &str = "quorate-profiles";
 /// The findings of limits that a client has shown to its person, with commas between them.
 pub const SEEN_HEADER: &str = "quorate-seen";
-/// Has the token of a gateway, while `Authorization` has that of its agent.
+/// The header with the token of a gateway, while `Authorization` has that of its agent.
 const GATEWAY_HEADER: &str = "quorate-gateway";
 /// With this profile, a person gets no verdict of a blind sample, and so does not end the sample.
 pub const BLIND_PROFILE: &str = "quorate-blind-1";
@@ -45,7 +45,7 @@ pub struct BearerAuth {
     pub public_url: String,
     /// Whether this is the administration listener. Only that one accepts a [machine](quorate_proto::Caller::is_machine).
     pub admits_machines: bool,
-    /// `None` if the listener serves no tools.
+    /// The MCP tools, or `None` if the listener serves none.
     pub tools: Option<Arc<dyn Tools>>,
 }
 
@@ -95,7 +95,7 @@ impl BearerAuth {
         }
     }
 
-    /// `None` means that the request has no token.
+    /// Builds the response for a failed authentication. `None` means that the request has no token.
     fn refuse(&self, uri: &Uri, auth_error: Option<&AuthError>) -> Response {
         let (status, error) = match auth_error {
             None => (StatusCode::UNAUTHORIZED, "access_denied"),

@@ -18,15 +18,15 @@ const DRAIN_FACTOR: usize = 4;
 
 pub enum RequestBody {
     Complete(Bytes, MemoryPermit),
-    /// Over the limit: the message without the arguments of its call.
+    /// A body over the size limit: the message without the arguments of its call.
     WithoutArguments(Bytes),
     TooLarge,
 }
 
 pub struct BodyReader {
-    /// Longer bodies are not kept.
+    /// Maximum size of a body. Longer ones are not kept.
     pub bytes_max: usize,
-    /// See [`TransferDeadline::new`].
+    /// How long a transfer may stall. See [`TransferDeadline::new`].
     pub stall_timeout: Duration,
     pub memory: MemoryBudget,
 }

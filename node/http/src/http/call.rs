@@ -28,7 +28,7 @@ use super::tools::Tools;
 use super::{json_rpc, transfer};
 
 pub enum Arguments {
-    /// As they were sent, with the memory reserved for the body.
+    /// The arguments as they were sent, with the memory reserved for the body.
     Complete(Bytes, MemoryPermit),
     TooLarge,
 }

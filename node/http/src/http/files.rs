@@ -17,7 +17,7 @@ pub const PDF: &str = "application/pdf";
 
 pub struct Files {
     pub tools: Arc<dyn Tools>,
-    /// See [`transfer::TransferDeadline::new`].
+    /// How long a transfer may stall. See [`transfer::TransferDeadline::new`].
     pub stall_timeout: Duration,
 }
 

@@ -31,7 +31,7 @@ pub struct Guard {
 pub type LiveGuard = Live<Guard>;
 
 impl Guard {
-    /// For a server that only accepts connections from this machine.
+    /// Returns a guard for a server that only accepts connections from this machine.
     pub fn loopback() -> Self {
         let hosts = ["localhost", "127.0.0.1", "[::1]"];
         Self {
@@ -41,7 +41,7 @@ impl Guard {
         }
     }
 
-    /// For the administration listener at `listen`: also allows the names of this machine, and `listen` if it is one address.
+    /// Also allows the names of this machine, and `listen` if it is one address. Use it for the administration listener.
     #[must_use]
     pub fn for_admin(mut self, listen: std::net::IpAddr) -> Self {
         self.hosts.extend(Self::loopback().hosts);
@@ -51,7 +51,7 @@ impl Guard {
         self
     }
 
-    /// The same origins with any host.
+    /// Returns a guard with the same origins that accepts any host.
     #[must_use]
     pub fn for_any_host(&self) -> Self {
         Self { hosts: vec!["*".to_owned()], ..self.clone() }

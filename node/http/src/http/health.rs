@@ -14,7 +14,7 @@ use super::observe::Metrics;
 
 pub use quorate_service::node::Readiness;
 
-/// For the public listener. Load balancers call a node by its IP address, so any `Host` is accepted, and the answers have no
+/// The probes of the public listener. Load balancers call a node by its IP address, so any `Host` is accepted, and the answers have no
 /// details.
 pub fn public_health(readiness: Readiness) -> Router {
     let ready = move || {
@@ -36,7 +36,7 @@ pub fn cluster_id(id: &str) -> Router {
     Router::new().route("/cluster-id", get(move || std::future::ready(([(CACHE_CONTROL, "no-store")], line))))
 }
 
-/// For the administration listener. `/readyz` answers 503 while clients should call other nodes. Its body has one line for
+/// The probes of the administration listener. `/readyz` answers 503 while clients should call other nodes. Its body has one line for
 /// each problem.
 pub fn health(metrics: Arc<Metrics>, readiness: Readiness) -> Router {
     let ready = move || {

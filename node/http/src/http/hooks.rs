@@ -28,7 +28,7 @@ const CHALLENGE_BYTES_MAX: usize = 200;
 struct Hooks {
     api: Arc<Api>,
     rate_limit: Arc<RateLimit>,
-    /// Has its own memory budget, because it reads bodies of senders that are not authenticated yet.
+    /// The body reader. It has its own memory budget, because the senders are not authenticated yet.
     bodies: BodyReader,
     tracker: TaskTracker,
 }
@@ -40,7 +40,7 @@ pub fn routes(api: &Arc<Api>, rate_limit: &Arc<RateLimit>, tracker: &TaskTracker
     Router::new().route("/hooks/{org}/{process}/{name}", post(receive).get(probe)).with_state(Arc::new(hooks))
 }
 
-/// Some senders check the URL with HEAD, or with a challenge in the query, before they deliver.
+/// Answers senders that check the URL with HEAD, or with a challenge in the query, before they deliver.
 async fn probe(
     State(hooks): State<Arc<Hooks>>,
     Path((org, process, name)): Path<(String, String, String)>,
@@ -132,7 +132,7 @@ fn answer(accepted: Accepted) -> Value {
     }
 }
 
-/// Only a fault that passes by itself, or that is ours, gets a 5xx. Never 410, after which senders turn the webhook off.
+/// Builds the error response. Only a temporary fault, or one of ours, gets a 5xx. Never 410, after which senders turn the webhook off.
 fn refuse(error: InboundError) -> Response {
     let message = error.message();
     let (status, code, issues) = match error {

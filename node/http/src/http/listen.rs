@@ -18,11 +18,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::accept::accepted_version;
 
-/// Proxies close connections without data. The same for [`super::serve::ConnectionLimits::idle_timeout`].
+/// The interval of keep-alive events. Proxies close idle connections, and so does [`super::serve::ConnectionLimits::idle_timeout`].
 const KEEP_ALIVE: Duration = Duration::from_secs(30);
 /// Minimum time between two notifications. Changes in between are sent together.
 const NOTIFICATION_INTERVAL: Duration = Duration::from_millis(40);
-/// Then the client asks again, with a token that is still valid and its present groups.
+/// Maximum duration of a subscription. Then the client asks again, with a token that is still valid and its current groups.
 const DURATION_MAX: Duration = Duration::from_mins(30);
 
 /// A request that the SDK would accept.
@@ -43,11 +43,11 @@ impl Listen {
     }
 }
 
-/// What the client gets.
+/// The stream of events that a subscribed client gets.
 struct Events {
     subscription: Subscription,
     id: RequestId,
-    /// The server stops.
+    /// Cancelled when the server stops.
     stopping: CancellationToken,
     /// When the next notification can be sent.
     next_notification: Instant,

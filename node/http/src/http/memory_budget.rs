@@ -48,7 +48,7 @@ impl Default for MemoryBudget {
 }
 
 impl MemoryBudget {
-    /// For metrics, in kilobytes.
+    /// Returns a reader of the memory metrics, in kilobytes.
     pub fn usage(&self) -> impl Fn() -> Vec<LimitGauge> + Send + Sync + use<> {
         let limits = [
             self.bodies.usage("request_memory"),

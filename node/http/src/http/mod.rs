@@ -66,10 +66,10 @@ pub struct Public {
     pub guard: Live<Guard>,
     /// Largest upload in decoded bytes (UPLOAD-LIMIT). It is sent in base64.
     pub upload_bytes_max: u64,
-    /// The same as those of [`serve::serve`].
+    /// The connection limits, equal to those of [`serve::serve`].
     pub limits: ConnectionLimits,
     pub rate_limit: Arc<RateLimit>,
-    /// See [`rest::routes`].
+    /// The routes of the plain HTTP API, from [`rest::routes`].
     pub rest: Router,
     /// The routes that authenticate their callers themselves: the pages (`quorate-web`) and [`hooks`].
     pub pages: Router,
@@ -84,7 +84,7 @@ pub fn public(public: Public) -> Router {
     public_with(public, handler)
 }
 
-/// The same with another handler for all messages but tool calls.
+/// Builds the public router with a custom handler for all messages but tool calls.
 fn public_with<H: ServerHandler + Clone + Sync>(public: Public, handler: H) -> Router {
     let Public { tools, authenticator, public_url, guard, rate_limit, pages, metrics, tracker, .. } = public;
     let (upload_bytes_max, stall_timeout) = (public.upload_bytes_max, public.limits.stall_timeout);

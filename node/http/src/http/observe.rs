@@ -27,7 +27,7 @@ use crate::auth::AuthError;
 
 static REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const REQUEST_ID_BYTES_MAX: usize = 128;
-/// For responses that state no other time.
+/// The `Retry-After` value for responses that state no other time.
 const RETRY_AFTER_S: HeaderValue = HeaderValue::from_static("1");
 const SLOW: Duration = Duration::from_secs(1);
 const BUCKETS_SECONDS: [f64; 13] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
@@ -35,26 +35,23 @@ const BUCKETS_SECONDS: [f64; 13] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1
 /// The names of all metrics start with this, except those of the process, which have the usual names.
 const PREFIX: &str = "quorate";
 
-/// The metrics of this node.
 pub struct Metrics {
     registry: Mutex<Registry>,
-    /// By tool and outcome.
+    /// The number of calls, by tool and outcome.
     calls: Family<Labels<2>, Counter>,
-    /// By tool.
+    /// The durations of calls, by tool.
     durations: Family<Labels<1>, Histogram, fn() -> Histogram>,
     requests: Family<RequestLabels, Counter>,
-    /// By reason.
+    /// The number of refusals, by reason.
     refusals: Family<Labels<1>, Counter>,
-    /// By limit.
+    /// The number of requests that a limit refused, by limit.
     limit_refusals: Family<Labels<1>, Counter>,
-    /// Open connections.
     pub connections: Gauge,
-    /// See [`super::connections`].
+    /// The number of evicted connections. See [`super::connections`].
     pub evicted_connections: Counter,
     pub limits: LimitMetrics,
 }
 
-/// Names and values of labels.
 type Labels<const N: usize> = [(&'static str, &'static str); N];
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -176,7 +173,7 @@ pub struct ToolOutcome {
     pub outcome: &'static str,
 }
 
-/// Probes and scrapers call these all the time.
+/// The paths that get no traces, since probes and scrapers call them all the time.
 const NOT_TRACED: [&str; 4] = ["/livez", "/readyz", "/gatez", "/metrics"];
 
 /// The span of a request in its trace. It continues that of the client, if it has one.

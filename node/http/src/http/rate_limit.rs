@@ -223,7 +223,7 @@ impl RateLimit {
         let _ = self.wait_for_others(RateExceeded::Caller, client, self.cost(0), deadline).await;
     }
 
-    /// Is called for each new request, and returns its deadline. If the window is over, this also starts the next one, and limits the
+    /// Counts a new request, and returns its deadline. If the window is over, this also starts the next one, and limits the
     /// heaviest clients if the node was busy.
     fn arrive(&self) -> Instant {
         let (mut state, now) = (lock(&self.state), Instant::now());

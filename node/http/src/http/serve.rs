@@ -34,7 +34,7 @@ use super::observe::Metrics;
 pub struct ConnectionLimits {
     /// Name of the limit of connections in metrics.
     pub name: &'static str,
-    /// How [`super::connections`] divides them between clients.
+    /// Maximum number of connections. [`super::connections`] divides them between clients.
     pub connections_max: usize,
     /// Time for a connection to send its first or next request. This includes connections that send nothing.
     pub idle_timeout: Duration,
@@ -69,7 +69,7 @@ pub struct Stopping(pub CancellationToken);
 
 pub struct Listener {
     pub tcp: TcpListener,
-    /// `None`: plain HTTP. A change applies to new connections.
+    /// The TLS settings, or `None` for plain HTTP. A change applies to new connections.
     pub tls: Live<Option<ListenerTls>>,
 }
 
@@ -172,7 +172,7 @@ pub(super) async fn accept(listener: &TcpListener) -> Option<(TcpStream, IpAddr)
     }
 }
 
-/// During its handshake, a connection counts as idle.
+/// Performs the TLS handshake. Meanwhile the connection counts as idle.
 async fn handshake(
     tls: &ListenerTls,
     stream: TcpStream,

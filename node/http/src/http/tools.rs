@@ -10,7 +10,7 @@ use quorate_service::api::envelope::Envelope;
 use quorate_service::api::{self, Api, FileBody, FileError, Subscription, Tool};
 use tokio::time::Instant;
 
-/// Servers use [`Api`]. The tests of time limits, panics and shutdown need tools that hang or panic.
+/// The tools behind the MCP endpoint. Servers use [`Api`]. The tests of time limits, panics and shutdown need tools that hang or panic.
 #[async_trait]
 pub trait Tools: Send + Sync + 'static {
     /// All tools, in the order of `tools/list`.
@@ -33,7 +33,7 @@ pub trait Tools: Send + Sync + 'static {
         false
     }
 
-    /// After an empty take that arrived at `start`: whether a step seems ready before its wait is over.
+    /// Waits after an empty take that arrived at `start`. Returns whether a step seems ready before the wait is over.
     async fn wait_for_step(&self, _: &Caller, _arguments: &[u8], _start: Instant) -> bool {
         false
     }

@@ -16,9 +16,9 @@ use tokio::time::{Instant, timeout_at};
 
 use super::body::BodyReader;
 
-/// 256 kbit/s.
+/// The slowest transfer rate that is accepted: 256 kbit/s.
 const BYTES_PER_SECOND_MIN: u64 = 32 << 10;
-/// A client that stops reading leaves at most one frame in the buffers of HTTP/2.
+/// The size of a response frame. A client that stops reading leaves at most one in the buffers of HTTP/2.
 const FRAME_BYTES: usize = 16 << 10;
 
 /// The time limit of a transfer. Each byte extends it.
@@ -70,7 +70,7 @@ pub fn body<E: Debug + Send + 'static>(parts: Parts<E>, length: u64, stall_timeo
     send_body(parts, Some(length), stall_timeout)
 }
 
-/// The same for parts whose total length is not known.
+/// Streams a response body from parts whose total length is not known.
 pub fn body_of_unknown_length<E: Debug + Send + 'static>(parts: Parts<E>, stall_timeout: Duration) -> Body {
     send_body(parts, None, stall_timeout)
 }
@@ -82,7 +82,7 @@ fn send_body<E: Debug + Send + 'static>(parts: Parts<E>, rest: Option<u64>, stal
     Body::new(FrameBody { frames, rest })
 }
 
-/// The same for a text. Returns `None` if the caller's unread responses take too much memory.
+/// Streams a text as a response body. Returns `None` if the caller's unread responses take too much memory.
 pub fn text(text: Vec<u8>, limits: &BodyReader, caller: &Caller) -> Option<Body> {
     if text.len() <= FRAME_BYTES {
         return Some(text.into());

@@ -49,7 +49,7 @@ pub struct Upload<'a> {
 }
 
 impl Upload<'_> {
-    /// For a file of the form with this id. Sending the form twice stores its files once.
+    /// Derives the upload's request id from the form's id and the file, so that sending the form twice stores its files once.
     pub fn request_id(&self, form: &str) -> String {
         let mut hash = Sha256::new();
         for part in [form.as_bytes(), self.name.as_bytes(), self.content_type.as_bytes(), self.content] {
@@ -59,7 +59,7 @@ impl Upload<'_> {
         agentprocess::hex(&hash.finalize())
     }
 
-    /// As JSON text.
+    /// Returns the arguments of the upload call as JSON text.
     pub fn arguments(&self, request_id: &str) -> String {
         let [name, content_type, id] = [self.name, self.content_type, request_id].map(Value::from);
         let mut text =

@@ -105,7 +105,7 @@ impl KeyRights {
         !self.publishes.is_empty() || self.cluster_status || self.backup
     }
 
-    /// Such as "publishes leave; starts backups".
+    /// Describes the key's rights, such as "publishes leave; starts backups".
     pub fn summary(&self) -> String {
         let processes = if self.processes.is_empty() { "all processes".to_owned() } else { self.processes.join(", ") };
         let parts = [

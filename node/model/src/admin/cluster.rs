@@ -102,7 +102,7 @@ pub struct NodeStatus {
 }
 
 impl NodeStatus {
-    /// Such as `0.2.0 (9cc8877)`.
+    /// Formats the version and commit, such as `0.2.0 (9cc8877)`.
     pub fn version_text(&self) -> Option<String> {
         Some(format!("{} ({})", self.version.as_ref()?, self.commit.as_ref()?))
     }
@@ -154,7 +154,7 @@ pub struct CopyStatus {
 }
 
 impl CopyStatus {
-    /// Such as `120.0 MiB of about 500.0 MiB`.
+    /// Describes the progress of the copy, such as `120.0 MiB of about 500.0 MiB`.
     pub fn progress_text(&self) -> String {
         let total = self.total_bytes.map(|total| format!(" of about {}", size_text(total)));
         size_text(self.copied_bytes) + &total.unwrap_or_default()

@@ -53,7 +53,7 @@ impl EscalationGroup {
         [QuestionKind::RestoredRun, QuestionKind::RestoredStep].iter().any(|kind| self.question == [kind.as_str()])
     }
 
-    /// Such as "shop/refund (2×)". Empty without calls.
+    /// Lists the tool calls, such as "shop/refund (2×)". Empty without calls.
     pub fn called(&self) -> String {
         self.tool_calls.iter().map(|(tool, calls)| format!("{tool} ({calls}×)")).collect::<Vec<_>>().join(", ")
     }

@@ -144,7 +144,7 @@ pub struct Draft {
 }
 
 impl Draft {
-    /// Covers its bindings, too.
+    /// Returns the hash that publishing must name. It also covers the draft's bindings.
     pub fn hash_to_publish(&self) -> &str {
         self.bindings.as_ref().map_or(&self.hash, |bindings| &bindings.hash)
     }

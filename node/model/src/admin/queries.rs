@@ -23,7 +23,6 @@ impl PageQuery {
 }
 
 impl RunQuery {
-    /// The number of the version.
     pub fn version_number(&self) -> Result<Option<u32>, Refusal> {
         let Some(text) = self.version.as_deref().map(str::trim).filter(|text| !text.is_empty()) else {
             return Ok(None);

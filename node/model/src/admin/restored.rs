@@ -5,7 +5,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::{ErrorDetails, FoundRun};
 
-/// Of one page, and of one confirmation.
+/// Maximum number of restored runs in one page, and in one confirmation.
 pub const RESTORED_RUNS_MAX: usize = 100;
 
 #[derive(Clone, Debug, Default, Deserialize, IntoParams)]

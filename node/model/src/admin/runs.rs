@@ -288,7 +288,7 @@ pub struct StuckStep {
 }
 
 impl StuckStep {
-    /// Such as "shop/refund, call 1".
+    /// Lists the step's calls, such as "shop/refund, call 1".
     pub fn calls_text(&self) -> String {
         let texts = self.calls.iter().map(|call| {
             let failure = if call.has_failed() { " (failed)" } else { "" };

@@ -79,7 +79,7 @@ pub struct WaitingItem {
 }
 
 impl WaitingItem {
-    /// `None` if the step has no work item.
+    /// Returns the work item of a stuck step, or `None` if it has none.
     pub fn of(StuckStep { run, step_id, since, .. }: StuckStep) -> Option<Self> {
         let step = run.open.into_iter().find(|step| step.id == step_id)?;
         Some(Self {
@@ -98,7 +98,6 @@ impl WaitingItem {
 }
 
 impl AssignedTo {
-    /// The group or the person.
     pub fn name(&self) -> &str {
         self.group.as_deref().or(self.person.as_deref()).unwrap_or_default()
     }

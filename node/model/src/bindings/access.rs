@@ -170,7 +170,7 @@ pub(super) fn restrict(own: &mut Access, limit: &Access, is_protected: bool, wea
     }
 }
 
-/// `None` stands for all agents.
+/// Returns the agents that may work on a step. `None` means all agents.
 fn agents_of<'a>(access: &'a Access, step: &str) -> Option<&'a BTreeSet<Principal>> {
     static NOBODY: BTreeSet<Principal> = BTreeSet::new();
     access.agents.get(step).or(access.agents.get("*")).or(access.readers.as_ref().map(|_| &NOBODY))

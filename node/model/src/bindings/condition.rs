@@ -18,7 +18,7 @@ use crate::view::shown::{self, AnyFormat};
 pub(super) const PATHS_MAX: usize = 10;
 pub(super) const NO_VALUE_FITS: &str = "no value meets all of these comparisons; they mean “and”, not “or”";
 const VALUES_MAX: usize = 100;
-/// People write these between several values.
+/// The characters that people write between several values.
 const SEPARATORS: [char; 6] = [',', ';', '|', '\t', '，', '、'];
 
 impl<'a> Reader<'a> {
@@ -169,7 +169,7 @@ pub(super) fn doubt(value: &Value, relation: Relation) -> Option<String> {
     text.contains(SEPARATORS).then(|| format!("{value} counts as one text; {repair}"))
 }
 
-/// Without what comes along when people copy a text. Some scripts need the two joiners within words.
+/// Removes the stray and invisible characters that come with copied text. Keeps the two joiners, which some scripts need in words.
 fn repaired(text: &str) -> String {
     let kept =
         text.trim_matches(is_stray).chars().filter(|c| !is_invisible(*c) || matches!(c, '\u{200c}' | '\u{200d}'));
@@ -213,7 +213,7 @@ pub(super) fn field(path: &str) -> &str {
     split_path(path).map_or(path, |(_, field)| field)
 }
 
-/// Such as “ if Amount is above €100.00”. It is empty for a condition that always holds.
+/// Describes a condition, such as “ if Amount is above €100.00”. Empty for a condition that always holds.
 pub(super) fn clause(condition: &Condition, format: AnyFormat<'_>) -> String {
     let comparison = |part: &Comparison| {
         let name = field(&part.path);

@@ -10,7 +10,7 @@ use super::write::{object, yaml};
 use super::{BindingsFile, Context, read_completed, sections};
 
 const NOT_COPIED: [&str; 5] = ["roles", "escalations", "schedules", "inbound", "outbound"];
-/// With `access`, since an example that replaces a process must not remove its owners and readers.
+/// The sections that a draft keeps if its file omits them. An example that replaces a process must not remove its owners and readers.
 const KEPT_IF_ABSENT: [&str; 4] = ["access", "schedules", "inbound", "outbound"];
 
 impl BindingsFile {
@@ -21,7 +21,6 @@ impl BindingsFile {
         yaml(&object(sections))
     }
 
-    /// Whether it has a schedule or a webhook.
     pub fn has_triggers(&self) -> bool {
         let bindings = &self.bindings;
         !(bindings.schedules.is_empty() && bindings.inbound.is_empty() && bindings.rules.outbound.is_empty())

@@ -191,7 +191,7 @@ pub(super) fn write(gates: &Gates) -> Value {
     section(gates, |needs| needs.iter().map(Need::to_json).collect::<Vec<_>>().into())
 }
 
-/// Such as “Payment needs Budget approval if Amount is above €100.00.”
+/// Describes a gate, such as “Payment needs Budget approval if Amount is above €100.00.”
 pub fn sentence(step: &str, need: &Need, format: AnyFormat<'_>) -> String {
     let titles = format.titles();
     format!("{} needs {}{}.", titles.step(step), titles.step(&need.approval), clause(&need.condition, format))

@@ -89,7 +89,7 @@ pub struct Context<'a> {
 }
 
 impl<'a> Context<'a> {
-    /// Without a server, each group and each secret passes.
+    /// Returns a context for checking without a server, in which each group and each secret passes.
     pub fn offline(process: &'a Process, present: &'a BindingsFile) -> Self {
         Self {
             process,

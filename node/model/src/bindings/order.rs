@@ -57,13 +57,13 @@ impl Weaker {
         }
     }
 
-    /// For a change that is everyday work in a process without controls, such as a new schedule.
+    /// Reports a change only if the process has controls. Without them it is everyday work, such as a new schedule.
     pub fn report_if_strict(&mut self, is_changed: bool, line: &str) {
         self.report(is_changed && self.is_strict, line);
     }
 }
 
-/// `None` stands for all.
+/// Intersects two sets, where `None` stands for the set of everything.
 pub(super) fn common<T: Ord + Clone>(one: Option<&BTreeSet<T>>, other: Option<&BTreeSet<T>>) -> Option<BTreeSet<T>> {
     one.zip(other).map(|(one, other)| one & other).or_else(|| one.or(other).cloned())
 }

@@ -94,7 +94,7 @@ pub(super) fn restrict(protected: &mut bool, second_person: &mut bool, limit: &R
     weaker.narrow(second_person, *second_person || limit.second_person, &format!("second_person: {ALONE}"));
 }
 
-/// Some refusals come with any control, and go with the last one.
+/// Reports the loss of the refusals that apply as long as the process has any control.
 pub(super) fn compare_strictness(own: &Controls, weaker: &mut Weaker) {
     weaker
         .report_if_strict(!own.is_strict(), "no control is left, so older versions start, and all agents send events");

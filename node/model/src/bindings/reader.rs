@@ -48,7 +48,7 @@ impl<'a> Reader<'a> {
         Self { context, issues, warnings: Vec::new() }
     }
 
-    /// The warnings, or the issues.
+    /// Returns the warnings, or the issues if there are any.
     pub fn finish(self) -> Result<Vec<Issue>, Vec<Issue>> {
         if self.issues.is_empty() { Ok(self.warnings) } else { Err(self.issues) }
     }

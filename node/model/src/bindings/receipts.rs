@@ -58,7 +58,7 @@ pub(super) fn sentences(rules: &RunRules, format: AnyFormat<'_>) -> Vec<String> 
     rules.controls.tools.receipts.iter().map(sentence).collect()
 }
 
-/// Another system pays for a receipt.
+/// Restricts the receipts to what `limit` allows, since another system pays on the strength of a receipt.
 pub(super) fn restrict(own: &mut Receipts, tools: &mut Tools, limit: &RunRules, weaker: &mut Weaker) {
     for (step, receipt) in own {
         let allowed = limit.controls.tools.receipts.get(step);

@@ -18,7 +18,7 @@ const ENTRIES_MAX: usize = 300;
 pub(super) const TITLE_CHARS_MAX: usize = 80;
 const UNIT_CHARS_MAX: usize = 16;
 
-/// Those of inputs, outputs and the columns of lists.
+/// Returns the names of inputs, outputs and the columns of lists.
 fn field_names(process: &Process) -> Vec<String> {
     let outputs = process.steps.iter().filter_map(|step| Some(&step.work()?.output));
     let declared = outputs
@@ -80,7 +80,7 @@ pub(super) fn write(Titles { process, steps, roles, fields, units: _ }: &Titles)
     filled(object(parts))
 }
 
-/// Another currency, or two swapped titles, would change what approvers believe.
+/// Reports changed titles of a protected process: another currency, or two swapped titles, would mislead approvers.
 pub(super) fn compare(own: &Titles, limit: &Controls, weaker: &mut Weaker) {
     weaker.report(limit.protected && *own != limit.titles, "titles: approvers read other titles or units");
 }

@@ -50,7 +50,7 @@ fn steps_of_the_same_run<'a>(process: &Process, controls: &'a Controls, step: &s
     controls.tools.steps.iter().filter(|(id, _)| process.step_index(id).is_some_and(fits)).collect()
 }
 
-/// Of the approvals that the tools of a step name.
+/// Returns the approvals that the step's tools name, but that a run can bypass.
 fn approvals_with_a_way_around<'a>(process: &Process, controls: &'a Controls, step: &str) -> Vec<&'a String> {
     let rules = controls.tools.steps.get(step).into_iter().flat_map(Tools::values);
     let mut named: Vec<_> = rules.flat_map(|rule| &rule.approved.approvals).collect();

@@ -19,9 +19,9 @@ use super::write::{filled, object};
 use crate::sentence::{list, quantity};
 use crate::view::shown::AnyFormat;
 
-/// Of steps, and of arguments.
+/// Maximum number of steps, and of arguments, in the section.
 pub(super) const ENTRIES_MAX: usize = 100;
-/// Of a step, and in the section `actions`.
+/// Maximum number of tools of a step, and in the section `actions`.
 pub(super) const TOOLS_MAX: usize = 300;
 const CALLS_MAX: u32 = 1000;
 const TOOL_CHARS_MAX: usize = 200;
@@ -38,7 +38,7 @@ const FIELDS: [&str; 11] = [
     "key_argument",
     "announce",
 ];
-/// Of the pointer in `key_argument`.
+/// Maximum depth of the pointer in `key_argument`.
 const DEPTH_MAX: usize = 8;
 pub(super) const TOOL_NAME: &str = "SERVER/TOOL without *, such as shop/refund; the server's name is that in mcp.json";
 
@@ -198,7 +198,7 @@ impl Reader<'_> {
     }
 }
 
-/// Without the steps that make actions, which have no other tools.
+/// Returns the steps of the `tools` section. Omits the steps that make actions, which have no other tools.
 fn of_section(steps: &Steps) -> impl Iterator<Item = (&String, &BTreeMap<String, ToolRule>)> {
     steps.iter().filter(|(_, tools)| tools.values().all(|rule| rule.action().is_none()))
 }
@@ -245,7 +245,7 @@ pub(super) fn option_sentences(rule: &ToolRule, format: AnyFormat<'_>) -> Vec<St
     parts.into_iter().flatten().collect()
 }
 
-/// Such as “ after Budget approval with amount from the run”.
+/// Describes what a call needs, such as “ after Budget approval with amount from the run”.
 pub(super) fn approved_clause(Approved { approvals, values }: &Approved, format: AnyFormat<'_>) -> String {
     let approvals: Vec<_> = approvals.iter().map(|id| format.titles().step(id)).collect();
     let values: Vec<_> = values.keys().cloned().collect();
@@ -305,7 +305,7 @@ pub(super) fn restrict(own: &mut ToolRules, limit: &ToolRules, weaker: &mut Weak
     }
 }
 
-/// `None` if the step cannot call the tool. Without the section, each step has each tool. A step without an entry has those that read.
+/// Returns a step's rule for a tool, or `None` if it may not call it. No section allows all tools; no entry allows those that read.
 fn rule_in(rules: &ToolRules, step: &str, tool: &str) -> Option<ToolRule> {
     match rules.steps.get(step) {
         Some(tools) => tools.get(tool).cloned(),
@@ -322,7 +322,7 @@ fn is_comparable(own: &ToolRule, limit: &ToolRule) -> bool {
         && own.effect.key_argument == limit.effect.key_argument
 }
 
-/// It leaves the rule of an action as it is.
+/// Returns the rule that allows only what both rules allow. The rule of an action stays as it is.
 fn common_rule(own: &ToolRule, limit: &ToolRule) -> ToolRule {
     let ToolRule { approved: Approved { approvals, values }, free, calls, writes: _, repeatable, hash_only: _, effect } =
         limit;

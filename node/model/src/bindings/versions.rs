@@ -52,7 +52,7 @@ impl Reader<'_> {
         older.iter().find(|(_, version)| controls.is_strict() && differs(version)).map_or(0, |(number, _)| number + 1)
     }
 
-    /// For a step whose rule the file drops. Renaming it in the file is the obvious edit, but older runs keep the former id.
+    /// Warns if the file drops the rule of a step that older runs have. Renaming it is the obvious edit, but they keep the former id.
     pub(super) fn warn_of_older_runs(&mut self, node: &Node<'_>, step: &str, names: fn(&Process) -> Vec<&str>) {
         let has_step = |process: &Process| names(process).contains(&step);
         if !has_step(self.context.process)
@@ -93,7 +93,7 @@ pub fn changed_steps(old: &Process, new: &Process, controls: &Controls) -> Vec<S
     lines
 }
 
-/// For a step that waits for an event, that event.
+/// Names who performs a step, or the event that it waits for.
 fn performer(process: &Process, step: &Step) -> Option<String> {
     if let StepKind::WaitFor { event, .. } = &step.kind {
         return Some(event.clone());

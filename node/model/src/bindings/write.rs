@@ -8,7 +8,7 @@ use quorate_proto::released_texts::changed_value;
 
 use super::{BindingsFile, is_odd, sections};
 
-/// Some version of YAML reads these as other values than text.
+/// Words that some version of YAML reads as other values than text.
 const KEYWORDS: [&str; 9] = ["true", "false", "null", "yes", "no", "on", "off", "y", "n"];
 
 impl BindingsFile {
@@ -53,7 +53,7 @@ pub(super) fn section<T>(entries: &BTreeMap<String, T>, write: impl Fn(&T) -> Va
     filled(object(entries.iter().map(|(name, entry)| (name.as_str(), write(entry))).collect()))
 }
 
-/// Without the fields that are null.
+/// Builds a JSON object from the fields that are not null.
 pub(super) fn object(fields: Vec<(&str, Value)>) -> Value {
     let mut object = Object::new();
     for (name, value) in fields.into_iter().filter(|(_, value)| !value.is_null()) {

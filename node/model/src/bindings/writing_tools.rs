@@ -14,11 +14,11 @@ use crate::sentence::{leads_to, list};
 use crate::view::instruction::in_utc;
 use crate::view::shown::{AnyFormat, Titled};
 
-/// A card of the map names so many tools, and otherwise counts them.
+/// Maximum number of tools that a card of the map names. Beyond it, the card counts them.
 const TOOLS_ON_CARD_MAX: usize = 3;
 
 pub struct WritingTools {
-    /// In the order of their steps.
+    /// The tools that write, in the order of their steps.
     pub tools: Vec<WritingTool>,
     /// A sentence for each way to write that no person ever approves.
     pub unapproved: Vec<String>,
@@ -30,7 +30,7 @@ pub struct WritingTool {
     step: String,
     pub step_title: String,
     pub tool: String,
-    /// Sentences.
+    /// Sentences that say who approves the tool's calls.
     pub approvers: Vec<String>,
 }
 
@@ -98,7 +98,7 @@ impl WritingTools {
     }
 }
 
-/// Such as “Budget approval (Finance)”.
+/// Names an approval and who gives it, such as “Budget approval (Finance)”.
 fn approver(process: &Process, approval: &str, format: AnyFormat<'_>) -> String {
     match process.step_index(approval) {
         Some(step) => leads_to(process, format.titles(), Target::Step(step)).name,

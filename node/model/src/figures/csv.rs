@@ -8,7 +8,7 @@ use crate::admin::{Passes, Percentiles, ProcessFigures, RunCounts};
 use crate::sentence::is_label;
 
 const HEADER: &str = "process,version,from,to,complete,step,figure,detail,value\r\n";
-/// Spreadsheets round longer numbers.
+/// Maximum number of digits in a number. Spreadsheets round longer ones.
 const DIGITS_MAX: usize = 15;
 const MONTHS: [&str; 12] = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 

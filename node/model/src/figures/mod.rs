@@ -25,7 +25,7 @@ pub use versions::{VERSIONS_MAX, Versions};
 
 const DAYS_DEFAULT: i64 = 30;
 const DAYS_MAX: i64 = 366;
-/// Fewer passes say too little about a check.
+/// Minimum number of passes from which the figures judge a check.
 pub const PASSES_MIN: u64 = 30;
 
 impl FiguresQuery {
@@ -69,7 +69,7 @@ fn invalid(issues: Vec<String>) -> Refusal {
     Refusal::new(Code::Invalid, "The parameters are not valid. Fix every issue and try again.").with_issues(issues)
 }
 
-/// Such as `2026-01-31`.
+/// Formats a date, such as `2026-01-31`.
 fn date(at: Timestamp) -> String {
     at.to_string().split('T').next().unwrap_or_default().to_owned()
 }

@@ -104,7 +104,7 @@ impl StepFigures {
     }
 }
 
-/// Of two steps with as many runs, the one where they have waited longer.
+/// Returns the step with the most waiting runs. A tie goes to the step where they have waited longer.
 fn most_waiting(steps: &[StepFigures]) -> Option<String> {
     let waiting = steps.iter().filter(|step| step.has_waiting_work());
     waiting.max_by_key(|step| (step.now, step.open.map(|open| open.age.median_ms))).map(|step| step.id.clone())

@@ -21,7 +21,7 @@ const FORMS: &str = "started, open, overdue, cancelled, refused_call, outcome:OU
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Selection {
     pub filter: FigureFilter,
-    /// Such as “Runs that were rejected at Approve”.
+    /// The heading of the selection, such as “Runs that were rejected at Approve”.
     pub title: String,
 }
 
@@ -51,7 +51,6 @@ impl Selection {
     }
 }
 
-/// A figure of one version.
 struct Figure {
     counters: Vec<(Counter, Counter)>,
     title: String,
@@ -99,7 +98,7 @@ fn wrong_name(process: &Process, kind: &str, rest: &str) -> Option<String> {
     Some(format!("figure: “{given}” is not one of the {what} of this version; use one of: {known}"))
 }
 
-/// Those of the finish steps, and the two with which a person can end a run.
+/// Returns the outcomes of the finish steps, and the two with which a person can end a run.
 fn outcomes(process: &Process) -> BTreeSet<&str> {
     let mut outcomes = BTreeSet::from(["failed", "rejected"]);
     for step in &process.steps {

@@ -24,7 +24,7 @@ impl ProcessFigures {
         self.versions.first().map_or(self.version, |oldest| oldest.version)
     }
 
-    /// Such as “3” or “1 to 3”.
+    /// Formats the range of versions, such as “3” or “1 to 3”.
     pub fn version_range(&self) -> String {
         let oldest = self.oldest_version();
         if oldest == self.version { oldest.to_string() } else { format!("{oldest} to {}", self.version) }

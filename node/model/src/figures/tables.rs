@@ -7,7 +7,7 @@ use crate::admin::TokenFigures;
 use crate::admin::{CheckFigures, Passes, Percentiles, ProcessFigures, RunCounts, StepFigures, VersionFigures};
 use crate::sentence::{capital, quantity, title};
 
-/// With more days, the runs are shown by month.
+/// Maximum number of rows by day. With more days, the runs are shown by month.
 const DAY_ROWS_MAX: usize = 45;
 
 const MIXED_VERSIONS: &str = "Versions can ask different questions. Choose one version before you rely on this check.";
@@ -89,7 +89,7 @@ pub fn parts(figures: &ProcessFigures, link: Link<'_>) -> Vec<Part> {
     parts
 }
 
-/// `None` if no agent has reported tokens.
+/// Builds the table of model tokens, or returns `None` if no agent has reported any.
 #[expect(clippy::cast_precision_loss, reason = "counts of runs are far below 2^53")]
 fn tokens(figures: &ProcessFigures) -> Option<Part> {
     let steps: Vec<_> = figures.steps.iter().filter_map(|step| Some((figures.title(&step.id), step.tokens?))).collect();
@@ -140,7 +140,7 @@ pub fn notes(step: &StepFigures) -> Vec<String> {
     lines.into_iter().flatten().collect()
 }
 
-/// Such as “9.5 h”.
+/// Formats a duration, such as “9.5 h”.
 pub fn time(ms: u64) -> String {
     let (unit_ms, unit) = match ms {
         0..1000 => return format!("{ms} ms"),
@@ -157,7 +157,7 @@ pub fn time(ms: u64) -> String {
     }
 }
 
-/// Never shows a share as 0 % or 100 % that is not.
+/// Formats a share as a percentage, but never rounds it to 0 % or 100 %.
 pub(super) fn percent(share: f64) -> String {
     match format!("{:.1}", share * 100.0).trim_end_matches(".0") {
         "0" if share > 0.0 => "< 0.1 %".to_owned(),

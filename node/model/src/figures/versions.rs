@@ -8,13 +8,13 @@ use quorate_proto::figures::{Counter, FigureCounts, StepCounter};
 /// The figures of all versions cover this many at most.
 pub const VERSIONS_MAX: usize = 50;
 
-/// By their number.
+/// The versions of a process, by number.
 pub type Versions = BTreeMap<u32, Process>;
 
 pub(super) struct Combined<'a> {
     /// Each step id once, as its newest version defines it.
     pub steps: Vec<&'a Step>,
-    /// The positions are those in `steps`.
+    /// The combined counts. Their step positions refer to `steps`.
     pub counts: FigureCounts,
 }
 

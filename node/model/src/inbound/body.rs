@@ -11,7 +11,6 @@ use super::{Headers, invalid};
 const FORM_FIELDS_MAX: usize = 1000;
 const DEPTH_MAX: usize = 100;
 
-/// The decoded fields of a form or of a query.
 pub fn form_fields(text: &[u8]) -> impl Iterator<Item = (String, String)> {
     url::form_urlencoded::parse(text).into_owned()
 }

@@ -17,7 +17,7 @@ pub(super) fn convert(value: &Value, schema: &ValueSchema) -> Value {
     }
 }
 
-/// For a part of a business key, in a start and in an event alike. The number `4711.0` is `"4711"` for a `string`.
+/// Converts a part of a business key, in a start and in an event alike. The number `4711.0` is `"4711"` for a `string`.
 pub(super) fn convert_key(value: &Value, schema: &ValueSchema) -> Value {
     let shortest = key_text(value).ok().filter(|_| schema.kind == FieldType::String);
     shortest.map_or_else(|| convert(value, schema), Value::from)

@@ -32,7 +32,7 @@ pub const TEST_IGNORED: &str = "The sender marks this delivery as a test, so it 
 const ID_CHARS_MAX: usize = 200;
 const NUMBER_FORM: &str = "write a number such as 1250.50; 1,250 and 1.250 can mean two numbers";
 
-/// By name in lower case.
+/// HTTP headers, by lower-case name.
 pub type Headers = BTreeMap<String, String>;
 
 #[derive(Debug, PartialEq)]
@@ -40,13 +40,13 @@ pub enum Request {
     /// The sender checks the URL, and wants this text back.
     Challenge(String),
     One(Delivery),
-    /// One for each element of the list.
+    /// One delivery for each element of a list in the body.
     Several(Vec<Delivery>),
 }
 
 #[derive(Debug, PartialEq)]
 pub struct Delivery {
-    /// `None` if it has no valid one. Then it asks for no action.
+    /// The delivery's id, or `None` if it has no valid one. Then it asks for no action.
     pub id: Option<String>,
     pub wish: Wish,
 }
@@ -54,7 +54,7 @@ pub struct Delivery {
 #[derive(Debug, PartialEq)]
 pub enum Wish {
     Act(Content),
-    /// With the reason.
+    /// The delivery is ignored for this reason.
     Ignored(String),
     Invalid(Refusal),
 }
@@ -81,7 +81,7 @@ impl Content {
 /// What the process declares about its inputs.
 #[derive(Clone, Copy, Default)]
 pub struct Inputs<'a> {
-    /// Those of the latest version, if it has one.
+    /// The input fields of the latest version, if the process has one.
     pub fields: Option<&'a Fields>,
     /// The `key` of the bindings.
     pub key: Option<&'a str>,
@@ -206,7 +206,7 @@ impl Scope<'_> {
         found.unwrap_or_else(|| Err(invalid("The bindings name no place of the delivery id.".to_owned())))
     }
 
-    /// `None` if all comparisons hold. Headers come first, since they name the kind of a delivery.
+    /// Applies a filter, and returns `None` if all comparisons hold. Headers come first, since they name the kind of a delivery.
     fn filter<'c>(&self, comparisons: impl DoubleEndedIterator<Item = &'c Comparison>) -> Option<Wish> {
         let mismatches = comparisons.rev().filter_map(|comparison| self.mismatch(comparison));
         mismatches.min_by_key(|wish| matches!(wish, Wish::Invalid(_)))

@@ -10,7 +10,7 @@ type Place = (&'static str, &'static str);
 struct Preset {
     name: &'static str,
     signature: Place,
-    /// `None` for a fixed token.
+    /// How the sender signs, or `None` if it sends a fixed token.
     signed: Option<(&'static str, Encoding)>,
     timestamp: Option<Place>,
     ids: &'static [&'static str],

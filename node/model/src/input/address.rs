@@ -6,7 +6,7 @@ use agentprocess::is_valid_person;
 
 use super::{Reading, Unclear, is_invisible, narrow};
 
-/// Of more addresses than this, the person is not asked to choose one.
+/// Maximum number of addresses from which a person is asked to choose.
 const CHOICES_MAX: usize = 10;
 
 pub(super) fn read(typed: &str) -> Result<String, Unclear> {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use agentprocess::FieldType;
 use agentprocess::json::Value;
 
-/// A description with more names no columns.
+/// Maximum number of columns. A description with more names none.
 const COLUMNS_MAX: usize = 100;
 
 #[derive(Clone, Debug)]
@@ -15,7 +15,7 @@ pub struct Declared {
     pub is_optional: bool,
     /// The texts of `one_of`.
     pub choices: Vec<String>,
-    /// Of the elements of a list.
+    /// The declared type of a list's elements.
     items: Option<Box<Self>>,
     /// The members of each element, if the list says which.
     pub columns: Vec<Column>,

@@ -40,9 +40,9 @@ pub struct Unclear {
 /// One of several meanings of a text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reading {
-    /// Has only this meaning.
+    /// A text that has only this meaning.
     pub text: String,
-    /// For people, such as `1 February 2027`.
+    /// The value as people read it, such as `1 February 2027`.
     pub label: String,
 }
 
@@ -100,7 +100,7 @@ pub fn read(declared: &Declared, typed: &str, zone: &TimeZone) -> Result<Value, 
     }
 }
 
-/// For a field that also takes identity ids: the address in a text such as `Mira Lee <mira@example.com>;`, or else the text.
+/// Returns the address in a text such as `Mira Lee <mira@example.com>;`, or else the text, which can be an identity id.
 pub fn person(typed: &str) -> String {
     address::read(typed).unwrap_or_else(|_| typed.trim().to_owned())
 }

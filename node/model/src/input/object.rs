@@ -4,7 +4,7 @@ use agentprocess::json::{self, DEPTH_MAX, Object, Value};
 
 use super::{Unclear, is_digits, is_invisible, number};
 
-/// Arguments may not be deeper, with what is around a field.
+/// Maximum nesting depth of a typed value. With the levels around its field, arguments may not be deeper.
 const TEXT_DEPTH_MAX: usize = 98;
 const LINES_NEEDED: &str = "lines such as “town: Leipzig” are needed, each name once";
 

@@ -9,7 +9,7 @@ use super::{Reading, Unclear, is_digits};
 
 const DATE_NEEDED: &str = "a date is needed, such as 2027-03-18";
 const DATETIME_NEEDED: &str = "a date and a time are needed, such as 2027-03-18 08:30";
-/// In English, German, French and Spanish.
+/// The names of the months in English, German, French and Spanish.
 const MONTHS: [&str; 12] = [
     "january januar jänner janvier enero",
     "february februar février febrero",
@@ -43,7 +43,7 @@ pub(super) fn read_date(text: &str) -> Result<String, Unclear> {
     }
 }
 
-/// Returns RFC 3339.
+/// Parses a typed date and time, and returns it in RFC 3339.
 pub(super) fn read_datetime(text: &str, own_zone: &TimeZone) -> Result<String, Unclear> {
     if Timestamp::parse(text).is_some() {
         return Ok(text.to_owned());

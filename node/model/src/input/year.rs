@@ -6,7 +6,7 @@ use agentprocess::time::is_date;
 
 use super::{Reading, Unclear};
 
-/// Other years are typing errors, or belong to other calendars, such as 1405 in Iran and 2570 in Thailand.
+/// The plausible years. Others are typing errors, or belong to other calendars, such as 1405 in Iran and 2570 in Thailand.
 const USUAL: Range<i16> = 1600..2400;
 /// Many programs write this year for “no end”.
 const NO_END: i16 = 9999;

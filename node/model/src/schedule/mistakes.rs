@@ -3,7 +3,7 @@
 /// The fields of an expression with five, and how many values each has.
 const FIELDS: [(&str, u32); 5] = [("minute", 60), ("hour", 24), ("day", 31), ("month", 12), ("weekday", 7)];
 
-/// Without the seconds. `None` for a nickname.
+/// Returns the five fields of a cron expression, without the seconds. `None` for a nickname.
 fn fields(cron: &str) -> Option<[&str; 5]> {
     cron.split_whitespace().collect::<Vec<_>>().last_chunk().copied()
 }

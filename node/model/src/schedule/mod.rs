@@ -17,11 +17,11 @@ use quorate_proto::schedules::MissedTimes;
 
 const CRON_BYTES_MAX: usize = 200;
 const FORM: &str = "write minute, hour, day, month and weekday, such as \"0 6 * * MON-FRI\"";
-/// More missed times are not counted, so that a long stall costs no more than a short one.
+/// Maximum number of missed times that are counted, so that a long stall costs no more than a short one.
 pub const COUNTED_MAX: usize = 100;
-/// In the year 4949. The search for a time ends in 5000, and the years in between have all kinds of calendars.
+/// A time in the year 4949. The search for a time ends in 5000, and the years in between have all kinds of calendars.
 const LATE_START: Timestamp = Timestamp(94_030_000_000_000);
-/// No zone sets its clocks back by more.
+/// The most that any time zone sets its clocks back.
 const FOLD_MAX: SignedDuration = SignedDuration::from_secs(3 * 3600);
 
 #[derive(Clone, Debug)]
@@ -122,12 +122,12 @@ impl Times {
         of_day.filter(|time| self.show(*time).starts_with(&text.replacen('T', " ", 1))).last()
     }
 
-    /// The expression in English.
+    /// Describes the cron expression in English.
     pub fn describe(&self) -> String {
         self.cron.pattern.describe()
     }
 
-    /// Such as `2027-08-02 06:00 +02:00`. Seconds are shown unless they are 0.
+    /// Formats a time, such as `2027-08-02 06:00 +02:00`. Seconds are shown unless they are 0.
     pub fn show(&self, time: Timestamp) -> String {
         let format = if time.0.rem_euclid(60_000) < 1000 { "%Y-%m-%d %H:%M %:z" } else { "%Y-%m-%d %H:%M:%S %:z" };
         self.local(time).map_or_else(|| time.to_string(), |local| local.strftime(format).to_string())

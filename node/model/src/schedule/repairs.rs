@@ -20,7 +20,7 @@ struct Field {
     name: &'static str,
     first: usize,
     last: usize,
-    /// Of its values.
+    /// The names of the cron field's values.
     names: &'static [&'static str],
 }
 

@@ -11,16 +11,15 @@ use crate::view::tool_calls;
 
 pub(super) const WITHDRAWN: &str = "Withdrawn";
 pub const PROPOSED: &str = "Proposed";
-/// Of the proposals of one try, and of its actions that are done.
+/// Maximum number of proposals that are named for one try, and of its actions that are done.
 const NAMED_MAX: usize = 10;
-/// Of one call. A part of its arguments could mislead, so a longer one shows none.
+/// Maximum length of a call's text. A part of its arguments could mislead, so a longer call shows none.
 const CALL_BYTES_MAX: usize = 2000;
 
-/// The actions of one try.
 #[derive(Default)]
 pub(super) struct TryActions {
     proposed: usize,
-    /// The numbers of those that are done.
+    /// The numbers of the actions that are done.
     made: Vec<u64>,
 }
 
@@ -55,9 +54,9 @@ impl TryActions {
 /// The lists of actions that count now.
 #[derive(Default)]
 pub(super) struct RunActions {
-    /// By the id of the step that has proposed them.
+    /// The numbers of the final actions, by the id of the step that proposed them.
     pub(super) fixed: BTreeMap<String, Vec<u64>>,
-    /// By the id of the open approval.
+    /// The numbers of the actions that each open approval shows, by its id.
     pub(super) shown: BTreeMap<String, Vec<u64>>,
 }
 
@@ -69,7 +68,7 @@ impl RunActions {
     }
 }
 
-/// Such as `shop/refund with amount 48 (action 1)`.
+/// Describes a call, such as `shop/refund with amount 48 (action 1)`.
 pub(super) fn call_text(call: &CallEvent) -> String {
     let text = tool_calls::text(call);
     let Some(action) = call.action else { return text };
@@ -79,7 +78,7 @@ pub(super) fn call_text(call: &CallEvent) -> String {
     format!("{text} (action {action})")
 }
 
-/// Such as `actions 1 to 3, 7`. Empty if there are none.
+/// Formats action numbers, such as `actions 1 to 3, 7`. Empty if there are none.
 pub(super) fn numbers(actions: &[u64]) -> String {
     let ranges = actions.chunk_by(|a, b| a.checked_add(1) == Some(*b)).map(|range| match range {
         [first, _, .., last] => format!("{first} to {last}"),

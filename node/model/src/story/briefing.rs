@@ -8,16 +8,16 @@ use super::{Act, Entry, Fact, Story};
 pub struct Briefing<'a> {
     /// What has happened at the open step, and the last rejection unless an approval has settled it.
     pub causes: Vec<&'a Entry>,
-    /// Those that count now.
+    /// The step results that currently count.
     pub results: Vec<&'a Entry>,
     pub decisions: Vec<&'a Entry>,
-    /// Oldest first.
+    /// The comments, oldest first.
     pub comments: Vec<&'a Entry>,
     pub others: Vec<&'a Entry>,
 }
 
 impl Story {
-    /// For the open work item of this step.
+    /// Builds the briefing for the open work item of this step.
     pub fn briefing(&self, step: &str) -> Briefing<'_> {
         let mut briefing = Briefing::default();
         let mut is_open_attempt = true;

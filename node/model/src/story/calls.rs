@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_proto::call_state::{CallNews, CallState};
 use quorate_proto::views::CallEvent;
 
-/// By their numbers.
+/// The tool calls of one step, by number.
 #[derive(Default)]
 pub(super) struct StepCalls(BTreeMap<u64, Call>);
 

@@ -11,13 +11,13 @@ pub(super) const CALL: &str = "Call";
 
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// For a try, its end. For an open one, its start.
+    /// The entry's time. For a try it is the end, or the start while the try is open.
     pub at: String,
-    /// `None` if it is about the whole run.
+    /// The step's id, or `None` if the entry is about the whole run.
     pub step: Option<String>,
     pub step_title: Option<String>,
     pub act: Act,
-    /// `None` for the server.
+    /// Who acted, or `None` for the server.
     pub by: Option<Actor>,
     pub facts: Vec<Fact>,
     /// Whether a rejection or an amendment has made this result or approval void.
@@ -37,7 +37,7 @@ pub enum Act {
     /// A try that has not ended.
     Claimed,
     TimedOut,
-    /// By the holder.
+    /// The holder gave the claim back.
     GivenBack,
     /// A try that somebody else has ended.
     Interrupted,
@@ -59,9 +59,9 @@ pub enum Act {
     Released,
     Overdue,
     Blocked,
-    /// With the name of the event.
+    /// An event with this name was sent.
     EventSent(String),
-    /// With the outcome.
+    /// The run ended with this outcome.
     Ended(String),
     Cancelled,
     HoldSet,
@@ -88,13 +88,13 @@ pub enum Act {
     SecondEffect,
     Asked,
     Commented,
-    /// With the name of an event from a newer release.
+    /// An event with this name from a newer release.
     Unknown(String),
 }
 
 #[derive(Clone, Debug)]
 pub enum Fact {
-    /// In the words of the actor. Agents write Markdown.
+    /// A text in the actor's own words. Agents write Markdown.
     Said {
         label: String,
         text: String,
@@ -104,12 +104,12 @@ pub enum Fact {
         label: &'static str,
         text: String,
     },
-    /// The same for what a reader must not miss.
+    /// A text that the reader must not miss.
     Warning {
         label: &'static str,
         text: String,
     },
-    /// For auditors.
+    /// A hash, which is shown for auditors.
     Hash {
         label: &'static str,
         hash: String,
@@ -190,7 +190,7 @@ impl Entry {
         if self.step.is_some() { text.to_owned() } else { capital(text) }
     }
 
-    /// Such as “Manager ok: approved by Kim”.
+    /// Returns the entry's headline, such as “Manager ok: approved by Kim”.
     pub fn headline(&self) -> String {
         let step = self.step_title.as_deref().map(|step| format!("{step}: ")).unwrap_or_default();
         let by = self.by.as_ref().map(|by| format!(" by {}", by.name)).unwrap_or_default();

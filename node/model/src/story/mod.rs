@@ -28,7 +28,7 @@ const SHORT_MAX: usize = 10;
 
 #[derive(Clone, Debug)]
 pub struct Story {
-    /// Oldest first.
+    /// The entries, oldest first.
     pub entries: Vec<Entry>,
     /// Whether it has all that happened so far. If not, tell the reader.
     pub is_complete: bool,
@@ -37,7 +37,7 @@ pub struct Story {
 /// How a page or command writes people and times.
 #[derive(Clone, Copy)]
 pub struct Wording<'a> {
-    /// For an identity id, an address or a group.
+    /// Returns the display name for an identity id, an address or a group.
     pub name: &'a dyn Fn(&str) -> String,
     pub time: AnyFormat<'a>,
 }
@@ -61,7 +61,7 @@ impl Story {
         story
     }
 
-    /// Only what these changes tell.
+    /// Builds an incomplete story from only these changes.
     pub fn of_part(changes: &[Change], wording: Wording<'_>) -> Self {
         Self { entries: build::from_journal(changes, wording), is_complete: false }
     }

@@ -53,7 +53,7 @@ impl AuditItem {
 }
 
 impl RecordItem {
-    /// Its fields in the audit log, which has no `null`.
+    /// Converts the item to its fields in the audit log, which has no `null`.
     pub fn to_entry(&self) -> Object {
         let text = serde_json::to_vec(self).unwrap_or_default();
         let Ok(Value::Object(fields)) = json::parse(&text, 8) else { return Object::new() };
@@ -62,7 +62,6 @@ impl RecordItem {
 }
 
 impl ListedCall {
-    /// Reads a call in the answer of a shard.
     pub fn read(item: &Value) -> Result<Self, Mismatch> {
         let entry = AuditEntry::from_json(item)?;
         let CallListFields { agent, outcome, result, settled_by, display } = CallListFields::from_json(item)?;
@@ -95,7 +94,6 @@ impl ListedCall {
 }
 
 impl RunCalls {
-    /// Reads the answer of a shard.
     pub fn read(answer: &Object) -> Result<Self, Mismatch> {
         let CallStatusList { process, calls, omitted } = CallStatusList::read_fields(answer)?;
         Ok(Self { process, calls: calls.into_iter().map(RecordedCall::of).collect::<Result<_, _>>()?, omitted })
@@ -147,7 +145,6 @@ impl From<tools::CallAnswer> for CallAnswer {
 }
 
 impl RestoredRun {
-    /// Reads a run in the answer of a shard.
     pub fn read(item: &Value) -> serde_json::Result<Self> {
         let WaitingRun { run, key, steps, unknown_calls, backup, refused } =
             WaitingRun::from_json(item).map_err(serde_json::Error::custom)?;

@@ -29,7 +29,7 @@ pub struct RunContext {
     pub case: Option<String>,
     /// Name and address of the person who started it, or the id of the agent.
     pub requester: Option<String>,
-    /// Set while the person who started the run asks to stop it.
+    /// The request of the person who started the run to stop it, while it is pending.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stop_request: Option<StopRequest>,
     /// A sentence for each pause of writes that concerns the open run, and for a blocker of the cluster.

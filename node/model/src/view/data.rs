@@ -12,16 +12,16 @@ use super::{Record, Verdict};
 #[derive(Clone, Debug)]
 pub struct RunData {
     pub inputs: Object,
-    /// Those with data, in the order of the process.
+    /// The steps that have data, in the order of the process.
     pub steps: Vec<StepData>,
-    /// All of it without the URLs of files: what a snapshot covers, and what paths in a process refer to.
+    /// The whole run data without the URLs of files. A snapshot covers this, and paths in a process refer to it.
     pub json: Value,
 }
 
 #[derive(Clone, Debug)]
 pub struct StepData {
     pub id: String,
-    /// `None` while the step is done again, or a person decides on its check.
+    /// The step's current result. `None` while the step is done again, or a person decides on its check.
     pub record: Option<Record>,
     /// The verdict on which a person has to decide.
     pub open_check: Option<Verdict>,
@@ -39,7 +39,7 @@ impl RunData {
         self.steps.iter().filter_map(|step| Some((step.id.as_str(), step.record.as_ref()?)))
     }
 
-    /// The same, each after the earlier ones of its step.
+    /// Returns the results of all steps, each after the earlier ones of its step.
     pub fn all_records(&self) -> impl Iterator<Item = (&str, &Record)> {
         self.steps
             .iter()
@@ -80,7 +80,7 @@ impl StepData {
     }
 }
 
-/// From the evidence of a record and of its history.
+/// Removes the file URLs from the evidence of a record and of its history.
 fn remove_urls(record: &mut Value) {
     let Value::Object(record) = record else { return };
     if let Some(Value::Array(evidence)) = record.get_mut(Record::EVIDENCE) {

@@ -8,7 +8,7 @@ use quorate_views::input_file::InputFile;
 /// The MCP resource `file-inputs://PROCESS` lists the inputs that are bound as files.
 pub const FILE_INPUTS_SCHEME: &str = "file-inputs://";
 
-/// By the name of the input.
+/// The input files of a run, by input name.
 pub type InputFiles = BTreeMap<String, InputFile>;
 
 /// Run data for instructions that people read: each input file has its name in place of its id.

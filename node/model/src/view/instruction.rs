@@ -11,7 +11,7 @@ use quorate_proto::titles::NO_TITLES;
 use super::shown::Titled;
 use super::shown::{self, AnyFormat};
 
-/// In characters. The data of the run have the whole value.
+/// Maximum length of a value in an instruction, in characters. The run data has the whole value.
 const VALUE_MAX: usize = 200;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,10 +20,9 @@ pub enum Part<'a> {
     Value(String),
 }
 
-/// The values of a run.
 #[derive(Clone, Copy)]
 pub struct Values<'a> {
-    /// [`RunData::json`](super::RunData::json).
+    /// The run data, as in [`RunData::json`](super::RunData::json).
     pub data: &'a Value,
     pub time: AnyFormat<'a>,
 }
@@ -38,7 +37,7 @@ pub fn quoted(value: &str) -> String {
     format!("“{}”", value.replace(['“', '”', '„', '‟', '"', '＂'], "'"))
 }
 
-/// For media without time zones.
+/// Formats a time in UTC, for media without time zones.
 pub fn in_utc(at: Timestamp) -> String {
     at.to_string()
 }
@@ -96,12 +95,12 @@ impl Values<'_> {
         self.parts(text).into_iter().map(part).collect()
     }
 
-    /// The same without the marks of Markdown, on one line.
+    /// Inserts the values into a text, and returns it on one line without Markdown.
     pub fn plain(self, markdown: &str) -> String {
         plain_with(markdown, |text| self.insert(text))
     }
 
-    /// For a table of several runs: each path becomes the title of its column, as in “Pay [Amount]?”.
+    /// Replaces each path by the title of its column, as in “Pay [Amount]?”, for a table of several runs.
     pub fn plain_with_titles(self, markdown: &str) -> String {
         let part = |part: Part<'_>| match part {
             Part::Text(text) => text.to_owned(),

@@ -9,11 +9,11 @@ use serde::Deserialize;
 /// The MCP resource `journal://RUN`, for commands. The node that sends it passes the changes on as JSON.
 #[derive(Clone, Debug, Default, View)]
 pub struct Journal<C: View = Change> {
-    /// The latest ones, oldest first.
+    /// The latest changes, oldest first.
     pub changes: Vec<C>,
     /// Names with addresses, by identity id or address.
     pub people: BTreeMap<String, String>,
-    /// Names by file id.
+    /// The file names, by file id.
     pub files: BTreeMap<String, String>,
 }
 

@@ -6,15 +6,15 @@
 use super::money::minor_digits;
 use super::shown::{self, GROUP_SPACE};
 
-/// These languages write a decimal comma.
+/// The languages that write a decimal comma.
 const WITH_COMMA: [&str; 39] = [
     "af", "az", "be", "bg", "bs", "ca", "cs", "da", "de", "el", "es", "et", "eu", "fi", "fr", "gl", "hr", "hu", "id",
     "is", "it", "kk", "lt", "lv", "mk", "nb", "nl", "nn", "no", "pl", "pt", "ro", "ru", "sk", "sl", "sr", "sv", "tr",
     "uk",
 ];
-/// Of those, these have a point between groups.
+/// The languages with a decimal comma that write a point between groups of digits.
 const WITH_POINTS: [&str; 12] = ["ca", "da", "de", "el", "es", "id", "it", "nl", "pt", "ro", "sl", "tr"];
-/// Other currencies keep their code, because several share a sign.
+/// The currencies that are shown with a sign. Others keep their code, because several share a sign.
 const SIGNS: [(&str, &str); 3] = [("EUR", "€"), ("GBP", "£"), ("INR", "₹")];
 
 /// The default is for readers whose language is not known: in mail and in commands.
@@ -24,7 +24,7 @@ pub struct Locale {
     group_mark: char,
     /// The `strftime` format of a day with its year.
     pub date: &'static str,
-    /// The same without the year.
+    /// The date format without the year.
     pub day: &'static str,
 }
 
@@ -35,7 +35,7 @@ impl Default for Locale {
 }
 
 impl Locale {
-    /// From the first language in the header `Accept-Language`.
+    /// Returns the locale of the first language in the header `Accept-Language`.
     pub fn of(languages: &str) -> Self {
         let tag = languages.split([',', ';']).next().unwrap_or_default().trim().to_ascii_lowercase();
         let (language, region) =
@@ -77,7 +77,7 @@ impl Locale {
         }
     }
 
-    /// For a result of [`shown::number`].
+    /// Puts this locale's decimal mark into a result of [`shown::number`].
     pub fn with_decimal_mark(self, number: &str) -> String {
         number.replace('.', self.decimal_mark.encode_utf8(&mut [0; 4]))
     }

@@ -56,7 +56,7 @@ pub fn read<T: DeserializeOwned>(json: &impl Display) -> serde_json::Result<T> {
     })
 }
 
-/// For `deserialize_with`: an object of users, with all digits of its numbers and the order of its fields. `null` has no fields.
+/// Deserializes a user's object with all digits of its numbers and the order of its fields. `null` gives an empty object.
 pub fn exact_object<'de, D: Deserializer<'de>>(json: D) -> Result<Object, D::Error> {
     match exact(json)? {
         Value::Null => Ok(Object::new()),
@@ -80,7 +80,7 @@ impl<'de, T: View> Deserialize<'de> for AsView<T> {
     }
 }
 
-/// For `deserialize_with`: a part that is a [`View`].
+/// Deserializes a field that is a [`View`].
 fn shared<'de, D: Deserializer<'de>, T: View>(json: D) -> Result<T, D::Error> {
     T::from_json(&exact(json)?).map_err(D::Error::custom)
 }

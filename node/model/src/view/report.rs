@@ -6,7 +6,7 @@ use quorate_views::report::{Report, ToolCalls};
 
 use crate::sentence::quantity;
 
-/// By step id.
+/// The progress reports of agents, by step id.
 pub type Reports = BTreeMap<String, Report>;
 
 /// One line, which is empty if the report is.

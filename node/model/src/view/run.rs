@@ -19,10 +19,10 @@ use super::{InputFiles, Record, RunData, shared};
 pub struct RunView {
     pub run: Run,
     pub data: RunData,
-    /// In the order of the process.
+    /// The steps, in the order of the process.
     pub steps: Vec<Step>,
     pub work_items: Vec<WorkItem>,
-    /// No tool returns them. Pages add them.
+    /// The run's input files. No tool returns them, so pages add them.
     pub input_files: InputFiles,
 }
 
@@ -46,7 +46,6 @@ impl RunView {
         cited.filter_map(|item| Some((item.reference.as_str(), item.url.as_deref()?))).chain(inputs).collect()
     }
 
-    /// `None` if it is not open.
     pub fn work_item(&self, id: &str) -> Option<&WorkItem> {
         self.work_items.iter().find(|item| item.id == id)
     }

@@ -13,7 +13,7 @@ use crate::sentence::is_label;
 
 /// How one reader reads the data of one process. A function that writes times is the simplest one.
 pub trait Format {
-    /// With its year and zone.
+    /// Formats a time with its year and zone.
     fn time(&self, at: Timestamp) -> String;
 
     fn titles(&self) -> &Titles {
@@ -36,7 +36,7 @@ impl<F: Fn(Timestamp) -> String> Format for F {
     }
 }
 
-/// Another format with the titles of a process.
+/// A format that adds the titles of a process to another format.
 pub struct Titled<'a>(pub AnyFormat<'a>, pub &'a Titles);
 
 impl Format for Titled<'_> {
@@ -57,7 +57,7 @@ impl Format for Titled<'_> {
     }
 }
 
-/// Another format with the names of people.
+/// A format that adds the names of people to another format.
 pub struct Named<'a>(pub AnyFormat<'a>, pub &'a (dyn Fn(&str) -> String + Sync));
 
 impl Format for Named<'_> {
@@ -80,16 +80,16 @@ impl Format for Named<'_> {
 
 pub type AnyFormat<'a> = &'a (dyn Format + Sync);
 
-/// Between groups of digits. Unlike a comma or a point, no language reads it as a decimal mark.
+/// The space between groups of digits. Unlike a comma or a point, no language reads it as a decimal mark.
 pub(super) const GROUP_SPACE: char = '\u{202f}';
-/// A list with more fields is shown as lines.
+/// Maximum number of table columns. A list with more fields is shown as lines.
 const COLUMNS_MAX: usize = 12;
-/// A number with a larger exponent keeps it.
+/// The largest exponent that is written out as digits. A number with a larger one keeps it.
 const EXPONENT_MAX: usize = 30;
 /// A number with more decimals does not lengthen the others in its column.
 const ALIGNED_DECIMALS_MAX: usize = 6;
 
-/// A list of objects.
+/// A list of objects, formatted as a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Table {
     pub columns: Vec<Cell>,
@@ -103,13 +103,13 @@ pub struct Cell {
     pub is_number: bool,
 }
 
-/// Like [`text`], but the choices of a `one_of` stay as the author wrote them: cost centre 73000 is no amount.
+/// Formats a field like [`text`], but the choices of a `one_of` stay as the author wrote them: cost centre 73000 is no amount.
 pub fn field(declared: &Fields, name: &str, value: &Value, format: AnyFormat<'_>) -> String {
     let field = declared.declared.iter().find(|field| field.name == name);
     text(name, field.and_then(|field| choice(&field.schema, value)).as_ref().unwrap_or(value), format)
 }
 
-/// The same for all data of a run, whose values are put into instructions.
+/// Keeps the choices of each `one_of` in a run's data as the author wrote them, for use in instructions.
 pub fn with_choices(process: &Process, mut data: Value) -> Value {
     let outputs =
         process.steps.iter().filter_map(|step| Some((vec!["steps", &step.id, "output"], &step.work()?.output)));
@@ -192,7 +192,7 @@ pub fn text(name: &str, value: &Value, format: AnyFormat<'_>) -> String {
     }
 }
 
-/// `None` unless the value is a list of objects.
+/// Formats a list of objects as a table. Returns `None` for other values.
 pub fn table(value: &Value, format: AnyFormat<'_>) -> Option<Table> {
     let objects = value.as_array()?.iter().map(Value::as_object).collect::<Option<Vec<_>>>()?;
     let mut names = Vec::new();
@@ -253,7 +253,7 @@ pub fn align<'a>(column: impl IntoIterator<Item = &'a mut String>) {
 /// Writes any time of the protocol by a `strftime` format. Those that programs use for “always” and “never”, such as the years 1
 /// and 9999, are in UTC.
 pub fn strftime(at: Timestamp, zone: &TimeZone, format: &str) -> String {
-    /// After 400 years, the calendar repeats with its weekdays.
+    /// The length of 400 years, after which the calendar repeats with its weekdays.
     const CYCLE_MS: i64 = 146_097 * 86_400_000;
     let Ok(instant) = jiff::Timestamp::from_millisecond(at.0) else {
         // jiff ends a day before the year 9999 does.

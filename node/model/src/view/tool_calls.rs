@@ -50,7 +50,7 @@ fn as_actions(call: &CallEvent) -> Actions {
     Actions { actions: vec![as_action(call)], ..Actions::default() }
 }
 
-/// Such as "done: R-17". Without a rule of success, nobody knows whether an answer is a refusal.
+/// Describes a call's outcome, such as "done: R-17". Without a rule of success, nobody knows whether an answer is a refusal.
 pub(crate) fn outcome_text(call: &CallEvent, has_success_rule: bool) -> String {
     let outcome = match call.outcome.get() {
         Some(CallOutcome::Done) if !has_success_rule => "answered",
@@ -68,7 +68,7 @@ fn argument_name(name: &str) -> String {
     if is_plain { name.to_owned() } else { Value::from(name).to_string() }
 }
 
-/// Such as `shop/refund with amount 48, order "A-17"`. Names and values are JSON where they could pose as other arguments.
+/// Describes a call, such as `shop/refund with amount 48, order "A-17"`. Names and values that could pose as other arguments are JSON.
 pub(crate) fn text(call: &CallEvent) -> String {
     let shown =
         call.arguments.iter().flat_map(Object::iter).map(|(name, value)| format!("{} {value}", argument_name(name)));
@@ -111,7 +111,7 @@ impl ListedCall {
         Some(refusal_text(&call, objection, format))
     }
 
-    /// With all digits of their numbers.
+    /// Parses the arguments, keeping all digits of their numbers.
     pub fn argument_values(&self) -> Object {
         exact_object(&mut serde_json::Deserializer::from_str(self.arguments.get())).unwrap_or_default()
     }

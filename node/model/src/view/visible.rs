@@ -25,7 +25,7 @@ pub fn visible_but(text: &str, is_kept: impl Fn(char) -> bool) -> String {
     shown
 }
 
-/// For a text of one line.
+/// Makes the invisible characters of a one-line text visible.
 pub fn visible(text: &str) -> String {
     visible_but(text, |_| false)
 }

@@ -26,7 +26,7 @@ struct OldRow {
     events: Vec<OldEvent>,
 }
 
-/// [`OldEvent::convert`] names the fields.
+/// A journal event of data format 1. [`OldEvent::convert`] names the fields.
 #[derive(Deserialize)]
 enum OldEvent {
     Started(OldStarted),

@@ -53,7 +53,6 @@ struct OldFile {
 /// The state of a shard in format 1.
 pub(super) struct OldShard<'a> {
     rows: &'a dyn Read,
-    /// Number of shards in the cluster.
     pub(super) shards: u16,
     pub(super) definitions: Definitions,
 }

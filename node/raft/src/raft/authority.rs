@@ -13,12 +13,12 @@ use super::status::{CALL_TIMEOUT, ReplicaStats};
 use super::transport::call_peer;
 use crate::blocker::Authority;
 
-/// Another cluster has taken over a store of this one.
+/// The finding that another cluster has taken over a store of this one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replacement {
-    /// Its id. Release 0.4.0 does not keep it.
+    /// The id of the other cluster. Release 0.4.0 does not keep it.
     pub successor: Option<String>,
-    /// In words for operators.
+    /// The problem, described for operators.
     pub problem: String,
 }
 
@@ -27,7 +27,7 @@ impl RaftGroups {
         *self.authority.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(new);
     }
 
-    /// Those of the other members that answer. Empty below feature level 6.
+    /// Asks the other members for their authority, and returns the answers. Empty below feature level 6.
     pub async fn authorities_of_peers(&self) -> BTreeMap<u64, Authority> {
         if self.feature_level() < FeatureLevels::STORES {
             return BTreeMap::new();

@@ -17,7 +17,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 #[derive(Default)]
 pub struct CatchUpLog {
     checked_at: Option<Instant>,
-    /// By group and node.
+    /// The progress tracker of each replica, by group and node.
     replicas: BTreeMap<(GroupId, u64), Tracker>,
 }
 
@@ -60,7 +60,7 @@ pub(super) struct Progress {
 }
 
 impl Group {
-    /// By node: this replica, and the others if it leads.
+    /// Returns the progress of this replica, and of the others if it leads, by node.
     pub(super) fn progress(&self) -> BTreeMap<u64, Progress> {
         let metrics = self.raft().metrics().borrow_watched().clone();
         let index = |log: Option<LogId>| log.map_or(0, |log| log.index());

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 /// A node is busy for [`BUSY_FOR`] after this many proposals were in progress at once.
 const PROPOSALS_MIN: usize = 8;
 const BUSY_FOR: Duration = Duration::from_millis(50);
-/// This is less than a busy node needs, because the reservation of a request id does not name its caller.
+/// The number of proposals from which a client is heavy. It is less than for a busy node: an id's reservation does not name its caller.
 const HEAVY_PROPOSALS_MIN: usize = PROPOSALS_MIN / 2;
 /// How long a client stays heavy, and how long another client's write suspends the delay. Fair sharing needs a second to notice a load.
 const FAIRNESS_WINDOW: Duration = Duration::from_secs(2);
@@ -39,7 +39,7 @@ struct Load {
     suspended_at: Option<Instant>,
     organizations: Clients,
     callers: Clients,
-    /// A moving average.
+    /// The moving average of a round's duration.
     round_time: Duration,
 }
 
@@ -137,7 +137,7 @@ impl CommitDelay {
         load.round_time = (load.round_time * 7 + time) / 8;
     }
 
-    /// `None` if rounds are not delayed. The interval follows the time of a round, so a fast machine waits less, or not at all.
+    /// Returns the interval of rounds, or `None` if they are not delayed. It follows a round's duration, so a fast machine waits less.
     pub(super) fn interval_ms(&self) -> Option<u64> {
         let load = self.lock();
         load.busy_at.filter(|at| at.elapsed() < BUSY_FOR)?;

@@ -55,7 +55,7 @@ pub(super) struct StateDigests {
 /// The state of a replica, judged by the digests that it knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Verdict {
-    /// Digests are missing.
+    /// The result is unknown, because digests are missing.
     Unknown,
     /// A majority has the same digest.
     Correct,

@@ -23,7 +23,7 @@ pub struct NodeDetails {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotCopy {
     pub group: GroupId,
-    /// The receiver.
+    /// The node that receives the snapshot.
     pub node: u64,
     pub copied_bytes: u64,
     /// The size of the runs and files in the snapshot. It leaves out indexes, and includes files in a store of uploads.

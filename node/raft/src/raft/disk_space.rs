@@ -21,7 +21,7 @@ pub(super) struct DiskSpace {
 }
 
 impl RaftGroups {
-    /// With less free space, new runs and uploads wait. Background work stops at half of it.
+    /// Sets the free space below which new runs and uploads wait. Background work stops at half of it.
     pub fn set_disk_free_bytes_min(&self, bytes: u64) {
         self.disk_space.free_bytes_min.store(bytes, Ordering::Relaxed);
     }

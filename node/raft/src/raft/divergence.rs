@@ -25,7 +25,7 @@ use super::state_machine::GroupShared;
 use super::stored;
 use super::type_config::{LogEntry, LogId, TypeConfig, Vote, name};
 
-/// For this number of leaders, a replica remembers the first entry.
+/// Maximum number of leaders whose first entry a replica remembers.
 const LEADERS_MAX: usize = 64;
 
 /// Whether no log can contain both ids.

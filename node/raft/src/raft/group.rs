@@ -48,7 +48,7 @@ impl Replica {
 /// group with few writes, too.
 #[derive(Clone, Copy, Debug)]
 pub struct PurgePolicy {
-    /// After entries have written this many bytes to the state or the log.
+    /// The log is purged after entries have written this many bytes to the state or the log.
     pub after_bytes: u64,
     pub after: Duration,
 }
@@ -68,7 +68,7 @@ pub(super) struct Group {
     pub(super) incoming_snapshot: IncomingSnapshot,
     /// Last log id of the log that was deleted with an earlier replica on this node.
     pub(super) deleted_log: Mutex<Option<LogId>>,
-    /// The same for the log that the migration from format 1 has replaced.
+    /// Last log id of the log that the migration from format 1 has replaced.
     pub(super) migrated_log: Option<LogId>,
     pub(super) purge_policy: PurgePolicy,
     pub(super) last_purge: Mutex<LastPurge>,
@@ -223,7 +223,7 @@ impl Group {
         self.raft().metrics().borrow_watched().current_leader
     }
 
-    /// For a node without a replica: the node to ask next. Without a hint, this is each host in turn.
+    /// Returns the node to ask next, on a node without a replica. Without a hint, this is each host in turn.
     pub(super) fn leader_hint(&self, hosts: &[u64]) -> Option<u64> {
         match self.leader_hint.load(Ordering::Relaxed) {
             0 => hosts.get(self.next_host.load(Ordering::Relaxed) % hosts.len().max(1)).copied(),

@@ -38,7 +38,7 @@ const RETRY: Duration = Duration::from_millis(10);
 const OPEN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Number of times to follow a node's answer that another node leads, before a pause.
 const HOPS_MAX: usize = 2;
-/// Peers refuse larger requests. A larger log entry could not be replicated, and would block its group.
+/// Maximum size of a command. Peers refuse larger requests, so such a log entry could not be replicated, and would block its group.
 const COMMAND_BYTES_MAX: usize = 17 << 20;
 
 /// Handles requests from other nodes to the API of this node.
@@ -60,9 +60,9 @@ pub struct RaftGroups {
     pub(super) stopping: AtomicBool,
     pub(super) health: RwLock<NodeHealth>,
     pub(super) authority: RwLock<Arc<Authority>>,
-    /// See [`Self::why_joining`].
+    /// Why this node is still joining. See [`Self::why_joining`].
     pub(super) joining: Mutex<Option<String>>,
-    /// See [`Self::announce_rejoin`].
+    /// Whether this node will join again. See [`Self::announce_rejoin`].
     pub(super) rejoins: AtomicBool,
     /// Wakes the waiters of [`Groups::removed`].
     pub(super) removed: Notify,
@@ -79,7 +79,7 @@ impl RaftGroups {
         self.context.node
     }
 
-    /// Call this once. Until then, requests to the API fail.
+    /// Sets the handler of API requests, which fail until then. Call this once.
     pub fn set_api(&self, handler: ApiHandler) {
         drop(self.api.set(handler));
     }

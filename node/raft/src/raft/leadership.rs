@@ -24,7 +24,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(1);
 const CALL_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long to wait until another node leads.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
-/// Longer than openraft gives the new leader to flush the last entries.
+/// The pause before a leadership transfer is repeated. It is longer than openraft gives the new leader to flush the last entries.
 const TRANSFER_RETRY: Duration = Duration::from_millis(250);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -40,7 +40,7 @@ pub struct NodeHealth {
     pub no_space: Option<String>,
     /// Free space on its disk, if known.
     pub disk_free_bytes: Option<u64>,
-    /// Set once other nodes refuse this one because it was removed from the cluster. What operators can do with it.
+    /// Advice for operators, set once other nodes refuse this one because it was removed from the cluster.
     pub removed: Option<String>,
 }
 
@@ -155,7 +155,7 @@ impl RaftGroups {
         }
     }
 
-    /// For a leader that must go. If no voter is ready, one with a backlog, or a slow or full disk, will do: all nodes can have
+    /// Gives up a leadership. If no voter is ready, one with a backlog, or a slow or full disk, will do: all nodes can have
     /// one at once.
     pub async fn give_up_leadership(&self, group: GroupId) {
         let Ok(group) = self.group(group) else { return };

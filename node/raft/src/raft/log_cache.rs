@@ -14,7 +14,7 @@ const ENTRIES_MAX: usize = 256;
 /// A contiguous range of entries at the end of the log.
 #[derive(Default)]
 pub(super) struct LogCache {
-    /// With their encoded sizes.
+    /// The cached log entries, each with its encoded size.
     entries: VecDeque<(usize, LogEntry)>,
     bytes: usize,
 }

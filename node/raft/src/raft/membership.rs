@@ -35,7 +35,7 @@ pub enum MemberChange {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ConfirmedMembers {
     pub(super) leader_vote: Vote,
-    /// Voters and learners.
+    /// The voters and learners.
     pub(super) members: BTreeSet<u64>,
 }
 
@@ -76,7 +76,6 @@ impl RaftGroups {
         Some(confirmed.members)
     }
 
-    /// Changes the members of a group that this node leads.
     pub async fn change_members(&self, group: GroupId, change: MemberChange) {
         let Ok(group) = self.group(group) else { return };
         let (members, keep_as_learners) = match change {

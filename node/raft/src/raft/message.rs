@@ -21,7 +21,7 @@ pub(super) enum Request {
     Vote(VoteRequest),
     PreVote(VoteRequest),
     SnapshotChunk {
-        /// Only with the first chunk.
+        /// The snapshot's metadata, sent only with the first chunk.
         first: Option<SnapshotMeta>,
         /// A chunk of [`quorate_statemachine::transfer`].
         #[serde(with = "serde_bytes")]
@@ -63,13 +63,12 @@ pub(super) enum Request {
 #[derive(Serialize, Deserialize)]
 pub(super) enum Response {
     AppendEntries(AppendResponse),
-    /// To `Vote` and `PreVote`.
+    /// The response to `Vote` and `PreVote`.
     Vote(VoteResponse),
-    /// To `SnapshotChunk`, `Digest`, `Acknowledged`, `BackUp` and `AwaitApplied`.
+    /// The response to `SnapshotChunk`, `Digest`, `Acknowledged`, `BackUp` and `AwaitApplied`.
     Done,
     /// Checksum of the last chunk that has arrived.
     SnapshotProgress(Option<[u8; 32]>),
-    /// The receiver's vote.
     SnapshotInstalled(Vote),
     TransferLeader(Result<(), TransferError>),
     Leader(LeaderResponse),
@@ -89,7 +88,7 @@ pub(super) enum LeaderRequest {
     Propose(Command),
     /// Confirms with a majority that the node leads, for a linearizable read.
     ReadIndex,
-    /// The same, and returns the members.
+    /// Confirms the leadership like `ReadIndex`, and returns the members.
     Members,
 }
 
@@ -99,11 +98,11 @@ pub(super) enum LeaderResponse {
     Proposed(Outcome, LogId),
     ReadIndex(ReadIndex),
     Members(ConfirmedMembers),
-    /// Nothing was done. Contains the leader, if the node knows it.
+    /// The node does not lead, and did nothing. Contains the leader, if the node knows it.
     NotLeader(Option<u64>),
     /// The request may or may not have taken effect.
     Unknown(String),
-    /// Nothing was done, and a retry would not help now.
+    /// The request was refused. Nothing was done, and a retry would not help now.
     Refused(String),
 }
 

@@ -68,14 +68,12 @@ pub struct Options {
     pub snapshot_entries: u64,
     /// Build a snapshot and purge the log then, even if there are few entries.
     pub purge_policy: PurgePolicy,
-    /// The feature levels that this node supports.
     pub levels: FeatureLevels,
-    /// `false`: this node asks for no votes before [`RaftGroups::set_electable`].
+    /// Whether this node may ask for votes at once. Otherwise it waits for [`RaftGroups::set_electable`].
     pub electable: bool,
 }
 
 impl Options {
-    /// A single node.
     pub fn alone(shards: impl Into<Option<u16>>, clock: Arc<Clock>, engine: Arc<dyn Engine>) -> Self {
         let (default_initial_voters, transport) = (BTreeSet::from([1]), Arc::new(super::NoPeers));
         Self {
@@ -105,7 +103,7 @@ impl Options {
         self.initial_voters_of(group).contains(&self.node)
     }
 
-    /// `false` for a node that has joined an existing cluster.
+    /// Whether this node helped to create the cluster, rather than joining an existing one.
     fn is_initial_node(&self) -> bool {
         !self.default_initial_voters.is_empty() || !self.initial_voters.is_empty()
     }
@@ -202,7 +200,6 @@ impl RaftGroups {
         Ok(opened)
     }
 
-    /// The release that runs on this node.
     pub fn release(&self) -> Release {
         self.release
     }
@@ -297,7 +294,7 @@ impl StoreInfo {
         Ok(upgraded)
     }
 
-    /// `None` if the data folder is empty. Fails if it has a feature level that is not in `levels`.
+    /// Reads the store's metadata, or `None` if the data folder is empty. Fails if its feature level is not in `levels`.
     pub fn read(engine: &dyn Engine, levels: FeatureLevels) -> Result<Option<Self>, OpenError> {
         let Some(bytes) = engine.get(Table::Meta, &MetaKey::Store.encode())? else { return Ok(None) };
         let stored: Self = codec::decode(&bytes).map_err(|e| {

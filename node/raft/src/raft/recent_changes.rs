@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 
 use crate::groups::Changes;
 
-/// A node that is further behind reads everything.
+/// Maximum number of remembered topics. A node that is further behind reads everything.
 const TOPICS_MAX: usize = 64 << 10;
 
 #[derive(Debug, Default)]

@@ -115,7 +115,6 @@ fn copy_rows(from: &dyn Engine, to: &dyn Engine, table: Table, mut range: Range<
     }
 }
 
-/// The nodes in the catalog of a stopped node.
 pub fn known_nodes(engine: &dyn Engine) -> Result<Vec<(u64, NodeRow)>, Fatal> {
     nodes(&catalog(engine)?)
 }

@@ -19,9 +19,8 @@ use super::stored;
 use super::type_config::Membership;
 use crate::groups::GroupState;
 
-/// Maximum number of entries in one batch.
 const BATCH_ENTRIES_MAX: usize = 64;
-/// A restored state is the first one in its data folder.
+/// The generation of a restored state, which is the first one in its data folder.
 const GENERATION: u32 = 0;
 
 /// A group whose state is being received. See [`GroupRestore::finish_state`].

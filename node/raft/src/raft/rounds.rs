@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout};
 use super::commit_delay::{CommitDelay, Proposer};
 use super::type_config::{EncodedEntry, Raft, TypeConfig};
 
-/// While fewer proposals are in progress on the node, a new one waits for nothing.
+/// The number of proposals in progress from which a node is busy. Below it, a new proposal does not wait.
 const BUSY_PROPOSALS_MIN: usize = 4;
 /// The next round starts after this time, even if the disks or the network are slower.
 const ROUND_MAX: Duration = Duration::from_millis(20);
@@ -81,7 +81,7 @@ impl Rounds {
     }
 }
 
-/// If Raft stops, the remaining answers are dropped.
+/// Proposes all entries of a round, and answers their callers. If Raft stops, the remaining answers are dropped.
 async fn write_all(raft: Raft, round: Vec<Proposal>) {
     let (entries, answers): (Vec<_>, Vec<_>) = round.into_iter().unzip();
     let Ok(mut results) = raft.client_write_many(entries, WriteOption::default()).await else { return };

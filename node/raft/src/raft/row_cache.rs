@@ -10,11 +10,11 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use quorate_statemachine::store::{Fatal, Read, Row};
 
-/// Each key has one slot, and replaces the row that is there.
+/// The number of cache slots. Each key has one, and replaces the row that is there.
 const SLOTS: usize = 512;
 /// Maximum size of a cached key and its value together.
 const ROW_BYTES_MAX: usize = 1024;
-/// Each write is compared with all fronts. A new one replaces the one that was used least recently.
+/// Maximum number of cached range starts, since each write is compared with all. A new one replaces the least recently used.
 const FRONTS_MAX: usize = 8;
 /// Maximum number of rows in a front. A scan reads this many from the engine when the front runs out.
 const FRONT_ROWS: usize = 32;
@@ -62,7 +62,7 @@ impl Default for RowCache {
 }
 
 impl RowCache {
-    /// `None` deletes the row.
+    /// Updates a cached row. `None` deletes it.
     pub(super) fn update(&self, key: &[u8], value: Option<&Vec<u8>>) {
         for front in lock(&self.fronts).iter_mut() {
             front.update(key, value);

@@ -63,7 +63,6 @@ impl Drop for ReceivedSnapshot {
     }
 }
 
-/// All keys of one generation.
 pub(super) fn generation_range(group: GroupId, generation: u32) -> std::ops::Range<Vec<u8>> {
     keys::generations(group, generation, generation.checked_add(1))
 }

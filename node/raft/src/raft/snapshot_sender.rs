@@ -26,7 +26,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 /// unless the peer receives it at [`BYTES_PER_S_MIN`].
 const SLOW_TRANSFER_MAX: Duration = Duration::from_mins(15);
 const BYTES_PER_S_MIN: u64 = 1 << 20;
-/// Installing a snapshot takes one flush. If its response is lost, the transfer starts again.
+/// Time limit for installing a snapshot, which takes one flush. If the response is lost, the transfer starts again.
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The snapshot that peers are receiving from this replica, if any. All of them receive the same one.
@@ -155,7 +155,7 @@ impl OutgoingSnapshot {
 struct ExportedChunk {
     start: Position,
     bytes: Vec<u8>,
-    /// `None` for the last chunk.
+    /// The position where the chunk ends, or `None` for the last chunk.
     end: Option<Position>,
 }
 

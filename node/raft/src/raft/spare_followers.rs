@@ -26,7 +26,7 @@ use super::type_config::{LogId, TypeConfig};
 pub(super) const SPARE_INTERVAL: Duration = Duration::from_millis(30);
 /// An append waits no longer once this many entries can share it. So a spare follower stays close enough to become the leader.
 const WAITING_ENTRIES_MAX: u64 = 32;
-/// A larger append does not wait: it would save little.
+/// Maximum size of an append that waits. For a larger one, waiting would save little.
 const WAITING_BYTES_MAX: u64 = 64 << 10;
 
 /// The followers of one group, in the order of their progress.
@@ -38,7 +38,7 @@ pub(super) struct FollowerOrder {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The one that has acknowledged the latest entry first is at the front.
+    /// The followers, starting with the one that acknowledged the latest entry first.
     followers: Vec<Progress>,
     all_needed_until: Option<Instant>,
 }
@@ -61,7 +61,7 @@ impl FollowerOrder {
         self.changed.notify_waiters();
     }
 
-    /// For a follower that has not answered. Without writes, no other would overtake it, and each read would wait.
+    /// Removes a follower that has not answered. Without writes, no other would overtake it, and each read would wait.
     pub(super) fn remove(&self, node: u64) {
         self.lock().followers.retain(|known| known.node != node);
         self.changed.notify_waiters();

@@ -30,7 +30,6 @@ use super::spare_followers::FollowerOrder;
 use super::state_rows::{AppliedState, StateRows};
 use super::type_config::{LogEntry, LogId, Membership, Snapshot, SnapshotMeta, TypeConfig, name};
 
-/// Maximum number of entries in one batch.
 const BATCH_ENTRIES_MAX: usize = 64;
 
 /// State that the state machine and the network share with the group. It stays when the replica is replaced.
@@ -49,7 +48,7 @@ pub(super) struct GroupShared {
     /// The next timer that this task knows, in milliseconds: it needs to know earlier ones only. 0: notify it of each
     /// batch.
     pub(super) known_timer: AtomicI64,
-    /// See [`super::RaftGroups::set_electable`].
+    /// Whether this replica must not stand for election. See [`super::RaftGroups::set_electable`].
     pub(super) unelectable: AtomicBool,
     /// See [`super::RaftGroups::with_outdated_candidate`].
     pub(super) outdated_candidate_at: Mutex<Option<std::time::Instant>>,
@@ -75,7 +74,7 @@ pub(super) struct StateSummary {
 }
 
 impl GroupShared {
-    /// If this is the same before and after a view of the engine is taken, it describes that view.
+    /// Returns the summary of the state. If it is equal before and after a view of the engine is taken, it describes that view.
     pub(super) fn summary(&self) -> Option<StateSummary> {
         *self.summary.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -106,7 +105,7 @@ pub(crate) struct StateMachineStore {
     cache: ShardCache,
     row_cache: Arc<RowCache>,
     shared: Arc<GroupShared>,
-    /// Locked during each write.
+    /// Whether writes are stopped. It is locked during each write.
     writes_stopped: Arc<Mutex<bool>>,
 }
 

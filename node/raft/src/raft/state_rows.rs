@@ -30,7 +30,6 @@ impl AppliedState {
         Ok(Self { last_log_id: last_log_id.map(Into::into), membership: membership.into(), generation })
     }
 
-    /// The index of the last applied entry.
     pub(super) fn index(&self) -> u64 {
         self.last_log_id.map_or(0, |last| last.index())
     }

@@ -45,7 +45,6 @@ pub type Warnings = dyn Fn() -> Vec<String> + Send + Sync;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaStats {
     pub group: GroupId,
-    /// Whether this replica leads.
     pub leads: bool,
     pub leader: Option<u64>,
     pub voters: BTreeSet<u64>,
@@ -66,7 +65,6 @@ pub struct ReplicaStats {
     pub checked: u64,
     /// Whether the states of replicas differ, and this one may be corrupt.
     pub differs: bool,
-    /// Why this replica has stopped.
     pub stopped: Option<String>,
 }
 
@@ -102,7 +100,6 @@ impl ReplicaStats {
         &self.voters | &self.learners
     }
 
-    /// Whether the replica has a log or a state.
     pub fn has_rows(&self) -> bool {
         self.last > 0 || self.applied > 0
     }
@@ -122,7 +119,7 @@ pub struct NodeStats {
 }
 
 impl RaftGroups {
-    /// Call this once. The status of this node includes the warnings while the caller keeps them.
+    /// Sets the source of warnings for this node's status, which includes them while the caller keeps it. Call this once.
     pub fn set_warnings(&self, warnings: &Arc<Warnings>) {
         drop(self.warnings.set(Arc::downgrade(warnings)));
     }
@@ -145,7 +142,7 @@ impl RaftGroups {
         lost
     }
 
-    /// `lost`: see [`Self::groups_without_majority`].
+    /// Returns this node's current problems. `lost` is the result of [`Self::groups_without_majority`].
     fn current_problems(&self, lost: &BTreeSet<GroupId>) -> Problems {
         let (mut problems, health) = (Problems::default(), self.health());
         if self.is_stopping() {

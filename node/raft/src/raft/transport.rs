@@ -25,7 +25,6 @@ pub trait Transport: Send + Sync + 'static {
     fn call(&self, peer: u64, group: GroupId, request: Vec<u8>) -> BoxFuture<'static, Result<Vec<u8>, PeerCallError>>;
 }
 
-/// The transport of a single node.
 #[derive(Clone, Copy, Debug)]
 pub struct NoPeers;
 

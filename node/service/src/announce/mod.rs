@@ -25,13 +25,13 @@ use quorate_raft::blocker::BlockReason;
 use quorate_raft::groups::async_trait;
 use tokio::time::timeout;
 
-/// For five requests in a row to a slow store. Workers wait 30 seconds for the answer to their call.
+/// Time limit of an announcement, enough for five requests in a row to a slow store. Workers wait 30 seconds for their answer.
 const ANNOUNCE_TIME: Duration = Duration::from_secs(16);
 
 pub struct Place {
     pub url: String,
     pub store: Arc<dyn ObjectStore>,
-    /// Its failure does not stop the call.
+    /// Whether the store is waived, so that its failure does not stop the call.
     pub is_waived: bool,
 }
 
@@ -44,7 +44,7 @@ impl Place {
 
 #[derive(Default)]
 pub struct Places {
-    /// Gets the new objects.
+    /// The cluster's own store, which gets the new objects.
     pub own: Option<Place>,
     /// Are read first, since they can have objects of other clusters.
     pub searched: Vec<Place>,
@@ -63,7 +63,7 @@ pub trait CallStores: Send + Sync {
     fn note_effect(&self);
 }
 
-/// Clones share the metrics.
+/// Announces tool calls in the backup stores. Clones share the metrics.
 #[derive(Clone)]
 pub struct Announcer {
     pub(crate) stores: Arc<dyn CallStores>,

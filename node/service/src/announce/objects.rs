@@ -9,7 +9,7 @@ use quorate_proto::limits::Announcement;
 use serde::{Deserialize, Serialize};
 
 pub const FOLDER: &str = "calls";
-/// Each object after the first stands for a restore and a person's answer.
+/// Maximum number of announcements of one call. Each after the first stands for a restore and a person's answer.
 const OBJECTS_MAX: u32 = 100;
 
 #[derive(Serialize, Deserialize)]
@@ -30,12 +30,11 @@ fn path(name: &str, number: u32) -> Path {
     format!("{}.{number}", folder(name)).into()
 }
 
-/// Has the objects whose names start with `name` and a slash.
+/// Returns the folder of the objects whose names start with `name` and a slash.
 pub(super) fn folder(name: &str) -> Path {
     format!("{FOLDER}/{}/{name}", name.get(..2).unwrap_or_default()).into()
 }
 
-/// The objects of a call from the wanted number on.
 pub async fn find(store: &dyn ObjectStore, wanted: &Announcement) -> anyhow::Result<Vec<Announced>> {
     let mut found = Vec::new();
     for number in wanted.number..wanted.number.saturating_add(OBJECTS_MAX) {

@@ -15,7 +15,7 @@ use super::calls::route::group_of;
 use super::envelope::{retry, storage_error};
 use super::lists::query::QUERY_LIMIT;
 
-/// Tells clients that a process can limit who starts it and who reads its runs.
+/// The profile that tells clients that a process can limit who starts it and who reads its runs.
 pub(crate) const ACCESS_PROFILE: &str = "quorate-access-1";
 
 /// Reads all runs and all ready steps: for the server's own work, and for operations of operators and auditors.
@@ -48,7 +48,7 @@ impl Api {
         Ok(found.is_some_and(|found| read_all(caller, process, &found.rules.access).is_err()))
     }
 
-    /// `false` if there is no such run.
+    /// Whether the caller may read the run. `false` if there is no such run.
     pub async fn may_read(&self, reader: &Caller, run: RunId) -> Result<bool, Refusal> {
         match self.run_revision(reader, run).await {
             Err(refusal) if refusal.code == Code::NotFound => Ok(false),

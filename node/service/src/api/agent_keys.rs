@@ -29,7 +29,7 @@ pub(crate) const ID_BYTES: usize = 8;
 /// Why an agent key is not accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyError {
-    /// Also a revoked key.
+    /// The key is unknown or revoked.
     Unknown,
     Expired,
     /// The catalog does not answer.
@@ -41,7 +41,7 @@ pub(super) struct KeyCache(Mutex<RecentKeys>);
 
 #[derive(Default)]
 struct RecentKeys {
-    /// By id, each with the time at which its read began.
+    /// The cached keys by id, each with the time at which its read began.
     rows: BTreeMap<String, (Instant, Arc<AgentKeyRow>)>,
     /// The ids of the keys whose last use is to be stored.
     used: BTreeSet<String>,

@@ -18,7 +18,7 @@ impl Api {
         Ok(row.unwrap_or_default().bindings)
     }
 
-    /// `None` if the settings of this node have no such secret for the process.
+    /// Returns a secret's value, or `None` if this node's settings have no such secret for the process.
     pub fn secret(&self, org: &str, process: &str, name: &str) -> Option<String> {
         let organizations = self.organizations.get();
         let secret = organizations.get(org)?.secrets.get(name)?;
@@ -26,7 +26,7 @@ impl Api {
         secret.value().filter(|_| is_allowed).map(str::to_owned)
     }
 
-    /// The same for a secret that goes to `url` in a header.
+    /// Returns a secret's value if the process may send it to `url` in a header.
     pub(crate) fn secret_to_send(&self, org: &str, process: &str, name: &str, url: &str) -> Option<String> {
         let may_go = self.organizations.get().get(org)?.secrets.get(name)?.may_go_to(url);
         self.secret(org, process, name).filter(|_| may_go)

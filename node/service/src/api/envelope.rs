@@ -14,7 +14,7 @@ pub const ENVELOPE_SCHEMA: &str = include_str!("../../../../schemas/shared/envel
 
 /// The text before `data`.
 const DATA_START: &str = r#"{"ok":true,"data":"#;
-/// Most answers are not longer.
+/// The initial capacity of an answer. Most are not longer.
 const USUAL_BYTES: usize = 2048;
 
 /// The `data` of an answer.
@@ -37,7 +37,7 @@ impl<E: Into<Refusal>> From<E> for ToolError {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Envelope {
     pub text: String,
-    /// `None` if the call succeeded.
+    /// The error code, or `None` if the call succeeded.
     pub error_code: Option<Code>,
 }
 
@@ -83,7 +83,7 @@ pub fn invalid(issues: Vec<String>) -> Refusal {
     Refusal::new(Code::Invalid, "the arguments are not valid; fix every issue and call again").with_issues(issues)
 }
 
-/// For a read that failed. Another node may answer the repeated call.
+/// Converts a failed read into `retry`, since another node may answer the repeated call.
 pub(crate) fn storage_error(e: &Fatal) -> Refusal {
     retry(&format!("storage: {e}"))
 }

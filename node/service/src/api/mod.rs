@@ -82,7 +82,7 @@ use crate::standing::Standing;
 /// Whether a user group may have members. Arguments: organization and group.
 pub type HasMembers = Box<dyn Fn(&str, &str) -> bool + Send + Sync>;
 
-/// Is called when a call is refused because of a limit.
+/// A callback for calls that are refused because of a usage limit.
 pub type LimitReached = Box<dyn Fn(UsageLimit) + Send + Sync>;
 
 /// The tools of a server.
@@ -105,11 +105,11 @@ pub struct Api {
     backlogs: work::backlogs::Backlogs,
     claims: tool::RunningClaims,
     log_limits: webhooks::LogLimits,
-    /// `None`: the profile `check-1` is not supported.
+    /// The evaluator of checks. With `None`, the profile `check-1` is not supported.
     evaluator: Option<Arc<dyn Evaluate>>,
-    /// `None`: the shards store uploaded bytes.
+    /// The store of uploaded files. With `None`, the shards store the bytes.
     upload_store: Option<Arc<dyn UploadStore>>,
-    /// `None`: the cluster has no backup.
+    /// Announces calls in the backup stores. `None` if the cluster has no backup.
     announcer: Option<Announcer>,
     evaluations: calls::evaluate::RunningEvaluations,
     /// Set once the catalog says that the cluster is neither held nor a copy. That never changes while the node runs.
@@ -125,7 +125,7 @@ pub struct Api {
 }
 
 const HEAVY_READS_MAX: usize = 2;
-/// Each takes the memory of one [`FilePart`](quorate_proto::FilePart).
+/// Maximum number of concurrent downloads. Each takes the memory of one [`FilePart`](quorate_proto::FilePart).
 const DOWNLOADS_MAX: u32 = 64;
 const PERMIT_WAIT: Duration = Duration::from_secs(10);
 
@@ -181,7 +181,6 @@ impl Api {
         Self { limit_reached, ..self }
     }
 
-    /// Sets the evaluator for checks.
     #[must_use]
     pub fn with_evaluator(self, evaluator: Option<Arc<dyn Evaluate>>) -> Self {
         Self { evaluator, ..self }
@@ -199,7 +198,7 @@ impl Api {
         Self { announcer, ..self }
     }
 
-    /// For metrics.
+    /// Returns a reader of the metrics for permits in use.
     pub fn permits(&self) -> impl Fn() -> Vec<LimitGauge> + Send + Sync + use<> {
         let (reads, downloads) = (Arc::clone(&self.heavy_reads), self.downloads.usage("downloads"));
         move || {
@@ -266,7 +265,7 @@ impl Api {
         Ok(standing.with(self.groups.authority()))
     }
 
-    /// Before a call or a receipt.
+    /// Tells the stores that this cluster is about to have an outside effect: a call or a receipt.
     fn note_effect(&self) {
         if let Some(announcer) = &self.announcer
             && self.standing().is_ok_and(|standing| standing.uses_stores())
@@ -304,7 +303,6 @@ impl Api {
         envelope::refused(&invalid(vec![issue]))
     }
 
-    /// Reads the current state of a group.
     async fn read<T>(&self, group: GroupId, read: impl FnOnce(&GroupState) -> Result<T, Fatal>) -> Result<T, Refusal> {
         read(&self.groups.state(group).await?).map_err(|e| storage_error(&e))
     }

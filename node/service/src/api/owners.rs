@@ -40,7 +40,7 @@ impl OwnerCache {
 }
 
 impl Api {
-    /// For a caller who is not an operator: the processes whose bindings name them as an owner.
+    /// Returns the processes whose bindings name the caller as an owner. It is meant for callers who are not operators.
     pub async fn owned_processes(&self, caller: &Caller) -> Result<BTreeSet<String>, Refusal> {
         self.read(GroupId::Catalog, |catalog| self.owner_cache.owned(catalog, caller)).await
     }

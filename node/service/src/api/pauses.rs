@@ -51,7 +51,7 @@ impl Api {
         (reason.waiting() > Waiting::Nothing).then_some(reason)
     }
 
-    /// The same, if it stops steps of this process.
+    /// Returns the reason why the cluster is blocked, if it stops steps of this process.
     pub async fn block_reason_of(&self, org: &str, process: &str) -> Result<Option<BlockReason>, Refusal> {
         let Some(reason) = self.block_reason() else { return Ok(None) };
         let tools = self.bindings(org, process).await?.rules.controls.tools;
@@ -63,7 +63,7 @@ impl Api {
         Ok(is_concerned.then_some(reason))
     }
 
-    /// Before a run starts in a shard with a replica on this node. The shard may have been added after the pause.
+    /// Installs the pauses in a local shard before a run starts there. The shard may have been added after the pause.
     pub(crate) async fn install_pauses(&self, group: GroupId, wanted: &InstallPauses) -> Result<(), Refusal> {
         if wanted.scopes.is_empty() {
             return Ok(());

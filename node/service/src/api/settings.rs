@@ -15,11 +15,11 @@ use super::usage_limits::AllUsageLimits;
 pub struct Settings {
     /// How long a claim lasts (`describe.leaseSeconds`).
     pub lease: Span,
-    /// After how many leases that end in a row a step counts as failing (LEASE-REPEATED).
+    /// The number of leases ending in a row after which a step counts as failing (LEASE-REPEATED).
     pub repeated_leases: u32,
     /// Whether competing agents get different steps first (WORK-SPREAD).
     pub spread_work: bool,
-    /// `limits.runDataBytes` (CAP-MEASURE).
+    /// Maximum size of a run's data (`limits.runDataBytes`, CAP-MEASURE).
     pub run_data_bytes_max: u64,
     /// Largest upload in decoded bytes (`describe.maxUploadBytes`, UPLOAD-LIMIT).
     pub upload_bytes_max: u64,
@@ -31,14 +31,14 @@ pub struct Settings {
     pub operators: String,
     pub checks: CheckSettings,
     pub usage_limits: AllUsageLimits,
-    /// Only the benchmark of the figures turns their counting off.
+    /// Whether runs are counted for the figures. Only their benchmark turns this off.
     pub counts_runs: bool,
 }
 
 /// Settings of the profile `check-1` (profile-check §5).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckSettings {
-    /// For questions without their own thresholds.
+    /// The thresholds for questions that have none of their own.
     pub thresholds: Thresholds,
     /// How much run data the evaluator sees, in bytes (`limits.checkStateBytes`).
     pub data_bytes_max: u64,
@@ -62,7 +62,6 @@ impl Default for CheckSettings {
 }
 
 impl Settings {
-    /// The default settings.
     pub fn new(public_url: impl Into<String>) -> Self {
         Self {
             lease: Span(600_000),

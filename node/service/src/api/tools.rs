@@ -22,7 +22,7 @@ pub const OUTCOMES_PROFILE: &str = "quorate-outcomes-1";
 pub const ACTIONS_PROFILE: &str = "quorate-actions-1";
 /// The extension with which a gateway calls for an agent, and learns the rules of its calls (GATEWAY).
 pub const GATEWAY_PROFILE: &str = "quorate-gateway-1";
-/// Has no tools. A server with it is a copy, and a client with it may work there.
+/// A profile without tools. A server with it is a copy, and a client with it may work there.
 pub const COPY_PROFILE: &str = "quorate-copy-1";
 /// The extension with which an agent finds and claims a step in one call (WORK-TAKE).
 pub const TAKE_PROFILE: &str = "quorate-take-1";

@@ -14,17 +14,16 @@ pub use crate::organization::UsageLimits;
 
 /// How long a node uses a count.
 const COUNT_TTL: Duration = Duration::from_secs(1);
-/// A shard without a leader must not delay new runs in the others.
+/// Time limit for counting the usage. A shard without a leader must not delay new runs in the others.
 const COUNT_TIMEOUT: Duration = Duration::from_millis(250);
-/// For operators, who want the exact numbers.
+/// Time limit for counting the usage for operators, who want exact numbers.
 const EXACT_COUNT_TIMEOUT: Duration = Duration::from_secs(8);
 /// Unused counts are forgotten when there are this many.
 const COUNTS_MAX: usize = 1024;
 
-/// The limits of all organizations.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AllUsageLimits {
-    /// For limits that an organization does not have itself.
+    /// The defaults for limits that an organization does not set itself.
     pub default: UsageLimits,
     pub organizations: BTreeMap<String, UsageLimits>,
 }
@@ -85,7 +84,7 @@ impl Count {
 /// What a node knows about one organization.
 #[derive(Default)]
 struct Known {
-    /// Only one call counts at a time. The others wait for its result.
+    /// The latest count. Only one call counts at a time, and the others wait for its result.
     count: tokio::sync::Mutex<Option<Count>>,
     /// What the running calls of this node add. The shards may not have counted it yet.
     running: Mutex<Usage>,

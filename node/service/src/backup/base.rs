@@ -15,7 +15,7 @@ use super::storage::{Base, Storage, folder};
 
 /// Approximate size of a part, before compression.
 const PART_BYTES: usize = 8 << 20;
-/// Clients need the disk and the network, too.
+/// The maximum rate of writing a base, since clients need the disk and the network, too.
 const BYTES_PER_SECOND_MAX: usize = 32 << 20;
 /// Ratio of the pause after reading a part to the duration of the reading.
 const PAUSE_FACTOR: u32 = 3;

@@ -8,7 +8,7 @@ use quorate_raft::blocker::BlockReason;
 
 const CONTENT: &str = "Written by Quorate to test this store. You can delete this file.\n";
 
-/// In the order of the test.
+/// The ways in which an object store can fail the contract test, in the order of the test.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
     #[error("cannot write: {0}")]

@@ -19,16 +19,16 @@ use quorate_statemachine::undone::{UndoneItem, UndoneKind, UndoneList};
 use super::related::Related;
 
 pub(super) type States = BTreeMap<GroupId, GroupState>;
-/// `None` deletes a row.
+/// Changed rows by key. `None` deletes a row.
 pub(super) type Changes = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
 
 /// A state that knows more than the restored one: the end of its backup, or that of a relative.
 struct Other<'a> {
     catalog: &'a dyn Read,
-    /// Without the groups of which it has nothing more.
+    /// The other backup's states, without the groups of which it has nothing more.
     states: &'a States,
     acts: Divergence,
-    /// Only of a relative.
+    /// When the other cluster diverged from this one, if it is a relative.
     diverged_at: Option<Timestamp>,
 }
 

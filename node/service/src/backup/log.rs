@@ -24,7 +24,7 @@ pub(super) struct StoredGroup {
     pub(super) start: u64,
     /// The first entry that is not stored. `None`: nothing is stored yet.
     pub(super) next: Option<u64>,
-    /// Up to when the group can be restored.
+    /// The point up to which the group can be restored.
     pub(super) progress: Option<GroupProgress>,
     intact: IntactFiles,
 }
@@ -90,7 +90,7 @@ impl StoredGroup {
         Ok(Self { term, bases, start, next, progress, intact: IntactFiles::default() })
     }
 
-    /// If a file of the chain is missing or damaged, the group needs a new base. Older bases that are gone no longer count.
+    /// Checks the chain's files. If one is missing or damaged, the group needs a new base. Older bases that are gone no longer count.
     pub(super) async fn check(&mut self, storage: &Storage, group: GroupId) -> Result<(), BackupError> {
         if let Some(next) = self.next
             && self.has_base()

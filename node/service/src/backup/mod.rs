@@ -37,7 +37,6 @@ pub use run::Backup;
 pub use seal::{SECRET_BYTES_MIN, Seal};
 pub use storage::{GroupProgress, Storage, StorageError, clusters, folder};
 
-/// Settings of the backup.
 #[derive(Clone)]
 pub struct BackupOptions {
     /// A folder or an object store, such as `s3://bucket/prefix`.

@@ -24,10 +24,10 @@ use super::storage::{GroupProgress, folder};
 
 /// A backup is overdue after this many intervals.
 const OVERDUE_INTERVALS: u32 = 5;
-/// A backup that is younger is never overdue.
+/// The age below which a backup is never overdue.
 const OVERDUE_MIN: Duration = Duration::from_mins(5);
 
-/// Clones share their values.
+/// The state of the backup, for metrics and status. Clones share their values.
 #[derive(Clone)]
 pub struct BackupMonitor {
     clock: Arc<Clock>,
@@ -44,7 +44,7 @@ struct State {
     /// Each group that this node leads, with the time up to which it is stored. Without a backup: since when this node has
     /// led it.
     stored: BTreeMap<GroupId, Timestamp>,
-    /// The same for all other groups, as far as this node can read it in the store.
+    /// The time up to which each group that other nodes lead is stored, as far as this node can read it in the store.
     found: BTreeMap<GroupId, Timestamp>,
     /// The last error, until everything is stored again.
     error: Option<String>,

@@ -16,7 +16,7 @@ use super::{BackupOptions, clusters};
 
 /// How long an answer of the store counts.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// Meanwhile, the node cannot join a cluster that has appeared.
+/// Time limit for checking the store. Meanwhile, the node cannot join a cluster that has appeared.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(15);
 const START_EMPTY: &str = "To start without data on purpose, set backup.start_empty: true for this start";
 
@@ -30,7 +30,7 @@ pub fn is_unused(engine: &dyn Engine) -> anyhow::Result<bool> {
 }
 
 pub struct NewClusterGuard {
-    /// `None`: there is nothing to check.
+    /// The URL of the store to check, or `None` if there is nothing to check.
     url: Option<String>,
     open_store: OpenStore,
     data_folder: String,
@@ -76,7 +76,7 @@ impl NewClusterGuard {
         listed.await.map_err(|_| anyhow::anyhow!("no answer within {CHECK_TIMEOUT:?}"))?
     }
 
-    /// For a single node: returns once there is no objection.
+    /// Makes a single node wait until there is no objection to a new cluster.
     pub async fn wait(&self, waiting_for: &watch::Sender<String>) {
         let logged = RepeatedMessages::default();
         while let Some(reason) = self.objection().await {

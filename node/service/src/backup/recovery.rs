@@ -27,7 +27,7 @@ use super::{Storage, StorageError};
 
 /// What the data folders have.
 pub struct Recovery<'a> {
-    /// That of `own`.
+    /// The volume that holds `own`.
     pub volume: &'a dyn Volume,
     pub own: &'a StoppedNode,
     pub groups: &'a BTreeMap<GroupId, StoredGroup<'a>>,

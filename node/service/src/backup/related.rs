@@ -28,7 +28,7 @@ use super::{Storage, folder};
 /// The groups of relatives are kept under these numbers, which no real shard has.
 const PLACES: Range<u16> = 0x8000..0xf000;
 const CONCURRENT_LOOKUPS: usize = 32;
-/// Each failure can take a time-out, so the other look-ups are given up then.
+/// The number of failed look-ups after which the others are given up, since each failure can take a time-out.
 const FAILED_LOOKUPS_MAX: usize = 32;
 
 #[derive(Default)]
@@ -51,14 +51,14 @@ pub(super) struct Related {
 /// The end of a relative's backup.
 pub(super) struct Relative {
     pub(super) cluster: String,
-    /// Has the catalog.
+    /// The states of the relative's groups, including the catalog.
     pub(super) states: States,
-    /// It has nothing that the restored cluster did after this time.
+    /// The relative has nothing that the restored cluster did after this time.
     pub(super) diverged_at: Timestamp,
 }
 
 impl Related {
-    /// Only what the catalog remembers.
+    /// Returns only what the catalog remembers, for a cluster without a backup.
     pub(super) fn without_backup(own: &States, later: &States) -> Result<Self, Fatal> {
         Ok(Self { history: stores::history(latest_catalog(own, later))?, ..Self::default() })
     }

@@ -24,7 +24,7 @@ use super::repair::repair;
 use super::seal::SealError;
 use super::storage::{Base, GroupProgress, Segment, Storage, StorageError, folder};
 
-/// Files to read in advance.
+/// The number of files to read in advance.
 const READ_AHEAD: usize = 4;
 /// The number of the only node.
 pub const NODE: u64 = 1;
@@ -49,7 +49,7 @@ impl From<Unavailable> for RestoreError {
 
 #[derive(Clone, Debug)]
 pub struct RestoreOptions {
-    /// `None`: the latest state.
+    /// The time to restore to, or `None` for the latest state.
     pub at: Option<Timestamp>,
     /// Finishes even if the backup has gaps.
     pub accept_data_loss: bool,
@@ -69,13 +69,12 @@ impl RestoreOptions {
     }
 }
 
-/// A restored group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupReport {
     pub group: GroupId,
-    /// Its last log entry.
+    /// The index of the group's last log entry.
     pub index: u64,
-    /// It contains every write that was answered before this time.
+    /// The restored group contains every write that was answered before this time.
     pub through: Timestamp,
     /// Why it ends before its backup does.
     pub gap: Option<String>,
@@ -106,7 +105,7 @@ pub struct Report {
     pub problems: Vec<String>,
     /// Stores and backups that cannot be read, although this cluster and its relatives may have no fault.
     pub unchecked: Vec<String>,
-    /// Only if it has writes that the restore was asked for.
+    /// A later backup, only if it has writes that the restore was asked for.
     pub later_backup: Option<LaterBackup>,
     /// The clusters whose backups were compared with the restored state.
     pub relatives: Vec<String>,
@@ -441,7 +440,7 @@ impl<'a> Source<'a> {
         Ok((restored, LogEnd::NoMoreFiles))
     }
 
-    /// Up to when a group is complete that was restored to the end of its backup, and which log entries are missing there. Nothing
+    /// Returns up to when a group that was restored to the end of its backup is complete, and which log entries it lacks. Nothing
     /// was written between the last entry and the time that the leader has recorded.
     async fn known_through(
         &self,

@@ -24,13 +24,12 @@ use crate::standing::Standing;
 const CONCURRENT_GROUPS: usize = 4;
 /// If the store does not answer, each replica keeps this much of its log for the backup. After that, the group needs a new base.
 const KEPT_LOG_BYTES_MAX: u64 = 512 << 20;
-/// The same on a disk that is nearly full.
+/// The log that each replica keeps for the backup when its disk is nearly full.
 const KEPT_LOG_BYTES_WITHOUT_SPACE: u64 = 32 << 20;
 
 /// How often the files in the store are compared with what was stored. Also at each request of an operator.
 const CHECK_INTERVAL: Duration = Duration::from_mins(1);
 
-/// The backup of this node.
 #[derive(Clone)]
 pub struct Backup {
     pub groups: Arc<RaftGroups>,
@@ -60,7 +59,7 @@ struct LoopState {
 /// One pass over the groups that this node leads.
 struct Round {
     storage: Storage,
-    /// Before the check of the files, so that the progress never claims a time at which they were already broken.
+    /// The round's start. It precedes the check of the files, so that the progress never claims a time at which they were already broken.
     started_at: Timestamp,
     progress: Vec<GroupProgress>,
     checks_files: bool,
@@ -175,7 +174,7 @@ impl Backup {
         Ok(())
     }
 
-    /// Also returns what is stored if it fails later.
+    /// Backs up a group's new log entries. Returns what is stored, even if a later part fails.
     async fn store_log(
         &self,
         round: &Round,

@@ -19,7 +19,7 @@ use ring::{digest, hmac};
 const WITH_CHECKSUM: u8 = 1;
 const ENCRYPTED: u8 = 2;
 const SALT_BYTES: usize = 32;
-/// Larger contents are damaged: this limits the memory for reading one.
+/// Maximum size of a part's content. Larger ones count as damaged, which limits the memory for reading one.
 const CONTENT_BYTES_MAX: u32 = 256 << 20;
 /// Minimum length of the secret, in bytes.
 pub const SECRET_BYTES_MIN: usize = 32;
@@ -40,7 +40,7 @@ pub enum SealError {
     Random,
 }
 
-/// Seals and opens parts.
+/// Encrypts and decrypts the parts of a backup.
 pub struct Seal {
     secret: Option<Vec<u8>>,
     /// Other keys of a rotation. They only open.
@@ -48,7 +48,7 @@ pub struct Seal {
 }
 
 impl Seal {
-    /// Without a secret, parts are not encrypted.
+    /// Returns the seal for this secret. Without a secret, parts are not encrypted.
     pub fn new(secret: Option<&str>) -> Self {
         Self { secret: secret.map(|secret| secret.as_bytes().to_vec()), others: Vec::new() }
     }
@@ -136,7 +136,7 @@ fn decompress(bytes: &[u8]) -> Option<Vec<u8>> {
     (size <= CONTENT_BYTES_MAX).then(|| decompress_size_prepended(bytes).ok()).flatten()
 }
 
-/// `None` never happens for a key of this length.
+/// Derives a part's key from the secret. It never returns `None` for a key of this length.
 fn part_key(secret: &[u8], salt: &[u8]) -> Option<LessSafeKey> {
     let (extracted, purpose) = (Salt::new(HKDF_SHA256, salt).extract(secret), [b"quorate backup part".as_slice()]);
     let key = extracted.expand(&purpose, &AES_256_GCM).ok()?;

@@ -11,7 +11,7 @@ use prometheus_client::metrics::histogram::Histogram;
 /// Upper bounds of the duration histogram, in seconds.
 const DURATION_BUCKETS: [f64; 8] = [0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0];
 
-/// Clones share their values.
+/// The evaluator's metrics. Clones share their values.
 #[derive(Clone, Debug)]
 pub struct EvaluatorMetrics {
     checks: Family<[(&'static str, &'static str); 1], Counter>,

@@ -31,13 +31,12 @@ use circuit_breaker::CircuitBreaker;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// For all tries of a check together.
+    /// Time limit for all tries of a check together.
     pub timeout: Duration,
     /// Maximum number of checks that ask at the same time.
     pub concurrent_max: u32,
 }
 
-/// An endpoint with its limits.
 pub struct Evaluator {
     endpoint: Box<dyn Endpoint>,
     limits: Limits,
@@ -63,7 +62,6 @@ impl Evaluator {
         timeout(time, self.endpoint.ask(request)).await.unwrap_or(Err(EvaluatorError::TimedOut(time)))
     }
 
-    /// Adds the metrics of this evaluator to those of the node.
     pub fn register(&self, metrics: &dyn MetricsRegistry) {
         metrics.register(Box::new(self.metrics.clone()));
         let usage = self.permits.usage("evaluations");

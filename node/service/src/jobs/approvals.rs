@@ -25,9 +25,9 @@ use crate::organization::Organization;
 use crate::runner::{Job, Next, Scope};
 
 const RUNS_PER_ROUND: usize = 250;
-/// For how many rounds the members of groups are cached.
+/// The number of rounds for which the members of groups are cached.
 const CACHED_ROUNDS: u64 = 15;
-/// A group with this many members always has somebody left.
+/// The number of members from which a group always has somebody left to approve.
 const MEMBERS_MAX: usize = 64;
 
 type Organizations = BTreeMap<String, Organization>;
@@ -62,12 +62,12 @@ impl Job for Approvals<'_> {
     }
 }
 
-/// For one shard.
+/// The job that reviews the four-eyes approvals of one shard.
 #[derive(Default)]
 pub struct Reviewer {
     sweep: Sweep,
     definitions: Definitions,
-    /// By organization.
+    /// The cached group members, by organization.
     members: BTreeMap<String, Members>,
     rounds: u64,
 }
@@ -175,7 +175,7 @@ fn names(catalog: &GroupState, org: &str, person: &Assigned) -> Result<Vec<Strin
     Ok(alias(catalog, org, person)?.into_iter().chain([person.name().to_owned()]).collect())
 }
 
-/// Those whom the settings list, and those who have signed in to the pages.
+/// Returns the members of groups: the people whom the settings list, and those who have signed in to the pages.
 fn members(catalog: &GroupState, org: &str, settings: Option<&Organization>, now: Timestamp) -> Result<Members, Fatal> {
     let mut all = Members::new();
     for (group, listed) in settings.into_iter().flat_map(|settings| &settings.members) {

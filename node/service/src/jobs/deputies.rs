@@ -44,7 +44,7 @@ impl Job for Deputies<'_> {
     }
 }
 
-/// One round for a shard.
+/// Hands the work items of absent people in one shard to their deputies.
 pub async fn hand_over(groups: &dyn Groups, shard: GroupId, now: Timestamp) -> Result<(), String> {
     for _ in 0..COMMANDS_MAX {
         let due = {

@@ -16,7 +16,7 @@ use crate::api::runs::counting::count;
 use crate::organization::Organization;
 use crate::runner::{Job, Next, Scope};
 
-/// Between two batches, so that old runs take only a part of a node's time.
+/// The pause between two batches, so that old runs take only a part of a node's time.
 const PAUSE: Duration = Duration::from_millis(20);
 
 pub struct Figures<'a> {

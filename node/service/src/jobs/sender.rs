@@ -20,7 +20,7 @@ pub(super) const READ_ROWS_MAX: usize = 1000;
 const BATCH_MAX: usize = 50;
 /// No attempt of a batch starts later. So a slow receiver gets few duplicates after a failover, and changed settings apply soon.
 const BATCH_TIME: Duration = Duration::from_secs(1);
-/// For a receiver that is unavailable.
+/// The back-off for a receiver that is unavailable.
 pub(super) const PAUSE: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_mins(5));
 
 /// The rows of one queue, by sequence number, and their receiver.
@@ -50,7 +50,7 @@ pub(super) struct Sender<'a, Q> {
     groups: &'a dyn Groups,
     shard: GroupId,
     pub(super) queue: Q,
-    /// For a message that has failed.
+    /// The back-off for a message that has failed.
     retry: Backoff,
     /// When each known message is due.
     due: BTreeMap<u64, (Instant, Backoff)>,
@@ -118,7 +118,7 @@ impl<'a, Q: Queue> Sender<'a, Q> {
         self.due.keys().take(self.queue.excess(self.due.len()).min(READ_ROWS_MAX)).copied().collect()
     }
 
-    /// In the order of their due times, so that no message waits forever.
+    /// Returns the next messages to send, in the order of their due times, so that none waits forever.
     fn batch(&self) -> Vec<u64> {
         let now = Instant::now();
         if now < self.paused_until {

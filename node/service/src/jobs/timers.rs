@@ -64,7 +64,6 @@ impl Job for Timers<'_> {
     }
 }
 
-/// Fires all timers that are due now, in all shards.
 pub async fn fire_due_timers(groups: &dyn Groups) -> Result<(), Unavailable> {
     for shard in groups.shards().groups() {
         while let Ok(Reply::Ticked { more: true }) = groups.propose(shard, TICK).await? {}
@@ -76,7 +75,7 @@ fn time_until(timer: Timestamp, now: Timestamp) -> Duration {
     Duration::from_millis(u64::try_from(timer.0.saturating_sub(now.0)).unwrap_or(0)).min(SLEEP_MAX)
 }
 
-/// Never returns if there is no timer, or if a test clock must be advanced first.
+/// Sleeps until the next timer. Never returns if there is none, or if a test clock must be advanced first.
 async fn sleep(time: Option<Duration>, clock: &Clock) {
     match time {
         Some(time) if time.is_zero() || !clock.is_test() => tokio::time::sleep(time).await,

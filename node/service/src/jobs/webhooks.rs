@@ -25,7 +25,7 @@ use crate::standing::{Standing, is_copy};
 
 /// The most waiting messages of one webhook in one shard. Beyond that, the oldest are dropped.
 pub const WAITING_MAX: usize = 10_000;
-/// Thousands of messages may fail for days, so it grows further than the pause of a receiver.
+/// The back-off of a failed message. Thousands may fail for days, so it grows further than the pause of a receiver.
 const RETRY: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_hours(1));
 
 /// A sender, and the result of its last poll.
@@ -36,7 +36,7 @@ pub struct Webhooks<'a> {
     receivers: &'a Live<dyn WebhookSender>,
     shard: GroupId,
     waiting_max: usize,
-    /// `None` while the sender is running.
+    /// The sender of each webhook. An entry is `None` while its sender is running.
     senders: BTreeMap<WebhookId, Option<Polled<'a>>>,
     running: FuturesUnordered<BoxFuture<'a, Polled<'a>>>,
 }
@@ -97,7 +97,7 @@ struct Messages<'a> {
     shard: GroupId,
     waiting_max: usize,
     webhook: WebhookId,
-    /// `None`: the webhook is no longer in the bindings, or this cluster is a copy that may not send to it.
+    /// The webhook and its secrets. `None` if it is no longer in the bindings, or this cluster is a copy that may not send to it.
     target: Option<(OutboundWebhook, OutboundSecrets)>,
     counters: WebhookQueue,
 }

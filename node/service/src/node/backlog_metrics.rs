@@ -18,9 +18,9 @@ use quorate_statemachine::store::{Fatal, Read};
 use super::metrics::{encode_gauges, group_name, saturate};
 use crate::jobs::notices::unsent_since;
 
-/// A scrape counts no further.
+/// Maximum number of rows that a scrape counts.
 const ROWS_MAX: usize = 10_000;
-/// Lower, since each of these runs is opened.
+/// Maximum number of restored runs that a scrape counts. It is lower, since each of them is opened.
 const RESTORED_RUNS_MAX: usize = 100;
 
 /// Name, help text, and the value for a shard at a time.

@@ -99,7 +99,7 @@ impl ClusterBackup for NodeBackup {
     }
 }
 
-/// For a node without a key: it must not put plain data into a backup that is meant to be encrypted.
+/// Refuses to open stores on a node without a key if others have one: it must not put plain data into an encrypted backup.
 fn unless_others_encrypt(open_store: OpenStore, peers: Arc<Peers>) -> OpenStore {
     Arc::new(move |url| {
         let Some(nodes) = peers.unequal_settings().remove(BACKUP_KEY) else { return open_store(url) };

@@ -28,7 +28,7 @@ pub(super) struct Shared {
     pub(super) schedule_metrics: schedules::ScheduleMetrics,
     pub(super) definitions: Arc<quorate_statemachine::shard::Definitions>,
     pub(super) counts_runs: bool,
-    /// `None` for a single node.
+    /// The comparison of settings between nodes. `None` for a single node.
     pub(super) comparison: Option<Arc<settings::SettingsWatch>>,
     pub(super) backup: Option<Backup>,
     pub(super) stores: Arc<Stores>,

@@ -71,7 +71,7 @@ pub(super) fn group_name(group: GroupId) -> String {
 
 pub(super) struct NodeMetrics {
     groups: Arc<RaftGroups>,
-    /// `None` for a single node.
+    /// The connections to the other nodes. `None` for a single node.
     peers: Option<Arc<Peers>>,
     unfit: SharedUnfit,
     /// The setting `watch.disk_free_bytes_min`.

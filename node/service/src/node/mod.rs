@@ -58,7 +58,6 @@ pub use readiness::Readiness;
 pub use shutdown::prepare_to_rejoin;
 use store::explain;
 
-/// A running node.
 pub struct Node {
     /// Names the cluster in its stores.
     pub cluster_id: String,

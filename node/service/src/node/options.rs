@@ -27,7 +27,7 @@ use crate::organization::Organization;
 pub struct NodeOptions {
     /// Number of shards of a new single node. `None`: one, and a cluster gets one for each node.
     pub shards: Option<u16>,
-    /// `None` for a single node.
+    /// The options of a cluster member. `None` for a single node.
     pub cluster: Option<MemberOptions>,
     pub settings: Settings,
     pub organizations: Live<BTreeMap<String, Organization>>,
@@ -44,7 +44,7 @@ pub struct NodeOptions {
     pub check_correction: CheckCorrection,
     pub diagnostics: Diagnose,
     pub retention: Rules,
-    /// `None`: the profile `check-1` is not supported.
+    /// The evaluator of checks. With `None`, the profile `check-1` is not supported.
     pub evaluator: Option<Evaluator>,
     pub backup: Option<BackupOptions>,
     pub health_limits: HealthLimits,
@@ -69,7 +69,6 @@ impl NodeOptions {
     }
 }
 
-/// For a member of a cluster.
 pub struct MemberOptions {
     pub settings: BootstrapSettings,
     pub connector: Arc<Connector>,
@@ -86,8 +85,8 @@ pub struct Ports {
     pub webhooks: Live<dyn WebhookSender>,
     pub open_store: OpenStore,
     pub ask_cluster: AskCluster,
-    /// `None`: the shards store uploaded bytes.
+    /// The store of uploaded files. With `None`, the shards store the bytes.
     pub upload_store: Option<Arc<dyn UploadStore>>,
-    /// `None`: runs are deleted without storing their records.
+    /// The archive of run records. With `None`, runs are deleted without storing their records.
     pub archive: Option<Arc<dyn RecordArchive>>,
 }

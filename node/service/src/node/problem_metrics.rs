@@ -19,7 +19,7 @@ use crate::standing::Standing;
 
 pub(super) struct ProblemMetrics {
     pub(super) groups: Arc<RaftGroups>,
-    /// `None` for a single node.
+    /// The comparison of settings between nodes. `None` for a single node.
     pub(super) settings: Option<Arc<SettingsWatch>>,
 }
 

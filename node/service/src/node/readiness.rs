@@ -18,7 +18,7 @@ use super::problems::{lag_problems, lost_shards, missing_logs, peer_problems};
 /// Checks whether the node is ready for requests.
 pub type Readiness = Arc<dyn Fn() -> BoxFuture<'static, Problems> + Send + Sync>;
 
-/// For elections and the read of the catalog together. Shorter than the time-out of most probes.
+/// Time limit for elections and the read of the catalog together. It is shorter than the time-out of most probes.
 const CHECK_LIMIT: Duration = Duration::from_millis(800);
 const ELECTION_WAIT: Duration = Duration::from_millis(500);
 const ELECTION_POLL: Duration = Duration::from_millis(50);
@@ -84,7 +84,7 @@ pub(super) async fn after_elections<T, Look: Future<Output = T>>(
     }
 }
 
-/// If all old nodes are removed before a new one has its replicas, the old ones must go on serving.
+/// Whether any node is ready. If all old nodes are removed before a new one has its replicas, the old ones must go on serving.
 async fn is_any_node_ready(groups: &RaftGroups) -> bool {
     let reports = groups.statuses([]).await;
     reports.iter().any(|(_, report)| report.as_ref().is_ok_and(|report| report.problems.blocking.is_empty()))

@@ -106,7 +106,7 @@ pub(super) fn explain(error: impl Into<OpenError>) -> anyhow::Error {
     }
 }
 
-/// Also tells operators what is missing.
+/// Whether the folder has less free space than required. If so, tells operators what is missing.
 fn lacks_space(folder: &dyn Volume, required: u64, waiting_for: &watch::Sender<String>) -> bool {
     let Some(free) = folder.free_bytes().filter(|free| *free < required) else { return false };
     let (free, required) = (free >> 20, required >> 20);

@@ -19,14 +19,14 @@ use quorate_statemachine::store::{Fatal, Read};
 use super::backlog_metrics::age_s;
 use super::metrics::saturate;
 
-/// Each metric has only its highest values.
+/// Maximum number of series of each metric. Only the highest values are kept.
 const SERIES_MAX: usize = 100;
 /// How long a webhook shows its dropped messages after the last one.
 const DROPPED_SHOWN_S: i64 = 3600;
-/// The same for refusals. So the alert of a webhook that was removed ends.
+/// How long a webhook's last refusal stays in the metrics, so that the alert of a removed webhook ends.
 const REFUSED_SHOWN_S: i64 = 24 * 3600;
 
-/// By process and webhook.
+/// The values of a metric, by process and webhook.
 type Series = BTreeMap<(String, String), i64>;
 
 #[derive(Default)]

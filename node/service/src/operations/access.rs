@@ -82,7 +82,7 @@ pub struct ServerOperator(Operator);
 #[derive(Clone, Debug)]
 pub struct Viewer {
     caller: Arc<Caller>,
-    /// `None`: all processes of the organization.
+    /// The processes that the caller may view. `None` means all of the organization.
     processes: Option<BTreeSet<String>>,
 }
 
@@ -119,7 +119,7 @@ impl Human {
 }
 
 impl Operator {
-    /// Refuses all other callers.
+    /// Refuses all callers but human operators.
     pub fn new(caller: &Arc<Caller>) -> Result<Self, Refusal> {
         require(caller.kind == CallerKind::Human && caller.operator, "Only human operators may do this.")?;
         Ok(Self(Owner(Human(Arc::clone(caller)), Viewer { caller: Arc::clone(caller), processes: None })))
@@ -127,7 +127,7 @@ impl Operator {
 }
 
 impl Auditor {
-    /// Refuses all other callers.
+    /// Refuses all callers but human operators and auditors.
     pub fn new(caller: &Arc<Caller>) -> Result<Self, Refusal> {
         require(rights::reads_everything(caller), "Only human operators and auditors may do this.")?;
         Ok(Self(Inspector(Viewer { caller: Arc::clone(caller), processes: None })))
@@ -257,7 +257,7 @@ impl Operations {
         self.operated_by.get().check(caller)
     }
 
-    /// For answers that have a part about the whole server.
+    /// Whether the caller is an operator of the whole server, and so may see the part of an answer that is about it.
     pub(super) fn manages_server(&self, caller: &Auditor) -> bool {
         self.server_operator(caller.shared()).is_ok()
     }

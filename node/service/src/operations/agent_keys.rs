@@ -22,7 +22,7 @@ use crate::api::random_bytes;
 const DAY_MS: u64 = 24 * 3_600_000;
 const TTL: Span = Span(90 * DAY_MS);
 const TTL_MAX: Span = Span(730 * DAY_MS);
-/// Of the processes and steps of one key. Each of its writes carries them.
+/// Maximum number of processes and steps of one key. Each of its writes carries them.
 const NAMES_MAX: usize = 100;
 const NAME_BYTES_MAX: usize = 64;
 const PERSON_BYTES_MAX: usize = 256;
@@ -185,7 +185,7 @@ fn read_processes(paths: &[String], issues: &mut Vec<String>) -> BTreeMap<String
     processes
 }
 
-/// Only warnings, because a key may be created before its process.
+/// Warns of names in a key that are not published. They are no errors, because a key may be created before its process.
 fn unpublished(catalog: &dyn Read, org: &str, key: &AgentKey) -> Result<Vec<String>, Fatal> {
     let mut warnings = Vec::new();
     for process in key.processes.keys().chain(&key.publishes) {

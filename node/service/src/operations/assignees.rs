@@ -35,7 +35,7 @@ pub(super) fn people<'a>(
     all.into_iter().filter_map(|who| Some((who.to_owned(), find(who)?))).collect()
 }
 
-/// Those who have signed in to the pages with this address or identity id.
+/// Returns the people who have signed in to the pages with this address or identity id.
 pub(super) fn known(catalog: &GroupState, org: &str, name: &str) -> Result<Vec<(String, PersonRow)>, Fatal> {
     let mut people = read::people(catalog, org)?;
     people.retain(|(id, row)| id == name || row.address.as_ref().is_some_and(|address| same_person(address, name)));

@@ -6,7 +6,6 @@ use quorate_proto::Code;
 
 use super::{BackupStarter, OperationError, Operations};
 
-/// The backup of the cluster.
 pub trait ClusterBackup: Send + Sync {
     /// Reads the store. An error says why that is not possible.
     fn status(&self) -> BoxFuture<'_, Result<BackupStatus, String>>;

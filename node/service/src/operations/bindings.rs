@@ -31,7 +31,7 @@ const PROOF_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The bindings of a process, with the groups of its latest version.
 pub struct PresentBindings {
     pub file: BindingsFile,
-    /// `None` if there is only a draft.
+    /// The latest version, or `None` if there is only a draft.
     pub latest: Option<VersionRow>,
     /// 0 if the process never had bindings.
     pub number: u64,
@@ -64,7 +64,7 @@ struct Change {
     process: String,
     /// A PROCESS.md to import and publish.
     source: Option<String>,
-    /// `None` keeps the bindings.
+    /// The new bindings file. `None` keeps the bindings.
     file: Option<Vec<u8>>,
     query: BindingsQuery,
 }
@@ -453,7 +453,7 @@ impl<'a> Target<'a> {
     }
 }
 
-/// For a version that comes without bindings: the draft that it replaces may have the rules of its steps.
+/// Refuses a version without bindings if that would lose the rules of its steps in the draft that it replaces.
 fn refuse_lost_bindings(
     catalog: &GroupState,
     new: &ImportDraft,
@@ -470,7 +470,7 @@ fn refuse_lost_bindings(
     Ok(())
 }
 
-/// Without controls, everybody can start each version that is not retired.
+/// Warns of older versions that are not retired, since without controls everybody can start them.
 pub(super) fn open_older_versions(
     catalog: &GroupState,
     org: &str,

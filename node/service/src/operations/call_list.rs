@@ -11,7 +11,7 @@ use super::{Human, OperationError, Operations};
 
 const CALLS_PER_READ: usize = 100;
 const EXPORT_CALLS_MAX: usize = 50_000;
-/// Of the arguments, results and reasons.
+/// Maximum size of the arguments, results and reasons in an export.
 const EXPORT_BYTES_MAX: usize = 16 << 20;
 const EXPORT_TIME_LIMIT: Duration = Duration::from_secs(50);
 
@@ -26,7 +26,7 @@ impl Operations {
         Ok(CallPage { items, next, people })
     }
 
-    /// The same as CSV. The file has all calls that match, or is refused: sums over a cut file would be wrong.
+    /// Exports calls as CSV. The file has all calls that match, or is refused: sums over a cut file would be wrong.
     pub async fn export_calls(&self, caller: &Human, query: &CallQuery) -> Result<String, OperationError> {
         let all = tokio::time::timeout(EXPORT_TIME_LIMIT, Box::pin(self.all_calls(caller, query))).await;
         let all = all.map_err(|_| too_large(&format!("take more than {} seconds", EXPORT_TIME_LIMIT.as_secs())))??;

@@ -92,7 +92,7 @@ impl Operations {
         Ok(SettledCall { result, ..settled })
     }
 
-    /// Until the release, the old cluster may still run, and make a call that it has announced.
+    /// Checks that a call can no longer happen. Until the release, the old cluster may still run and make a call that it has announced.
     async fn check_cannot_happen(&self, caller: &Owner, run: RunId, step: &str, call: u32) -> Result<(), Refusal> {
         if !self.api.standing()?.is_held() {
             return Ok(());
@@ -191,7 +191,7 @@ impl Operations {
         (self.check_correction)(&shown.definitions.get(&action.tool)?.input_schema, &old, &new)
     }
 
-    /// For the decisions that the tool `decide` lacks.
+    /// Decides a work item with one of the decisions that the tool `decide` lacks.
     async fn decide_item(
         &self,
         caller: &Human,

@@ -12,7 +12,7 @@ use super::{OperationError, Operations, Owner};
 
 const RUNS_MAX: usize = 100;
 const REASON_BYTES_MAX: usize = 4096;
-/// Runs to cancel at the same time.
+/// The number of runs to cancel at the same time.
 const CONCURRENCY: usize = 8;
 
 impl Operations {
@@ -42,7 +42,6 @@ impl Operations {
         Ok(CancelledRuns { runs: results.buffered(CONCURRENCY).collect().await, dry_run })
     }
 
-    /// Refuses a run that has ended.
     async fn check_open(&self, caller: &Owner, run: &str) -> Result<(), Refusal> {
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         let run: FoundRun = typed(&self.api.find_run(caller, run).await?)?;

@@ -96,7 +96,6 @@ impl Operations {
         Ok(ShardCount { shards })
     }
 
-    /// Removes a node from the cluster.
     pub async fn remove_node(
         &self,
         caller: &ServerOperator,

@@ -12,7 +12,7 @@ use quorate_statemachine::rights;
 use super::assignees::{self, invalid, own};
 use super::{Human, OperationError, Operations};
 
-/// An earlier start is a mistyped year. It would move all work at once.
+/// How far in the past an absence may start. An earlier start is a mistyped year, and would move all work at once.
 const SINCE_AGE_MAX: Span = Span(180 * 24 * 3_600_000);
 
 impl Operations {
@@ -49,7 +49,6 @@ impl Operations {
         Ok(list)
     }
 
-    /// Removes the deputy of a person.
     pub async fn remove_deputy(
         &self,
         caller: &Human,

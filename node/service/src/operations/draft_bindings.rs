@@ -58,7 +58,7 @@ impl Operations {
         Ok(CheckedBindings { changes: file.changes_since(&before), weaker, file, warnings })
     }
 
-    /// Also refuses bindings that could undo a restriction which their author has not seen.
+    /// Validates a draft's bindings. Also refuses those that could undo a restriction which their author has not seen.
     pub(super) fn check_draft_bindings(
         &self,
         catalog: &GroupState,

@@ -16,7 +16,7 @@ use super::bindings::PresentBindings;
 use super::draft_bindings::{SentBindings, joint_hash};
 use super::{OperationError, Operations, Publisher, Viewer};
 
-/// A longer diff is cut off.
+/// Maximum size of a diff. A longer one is cut off.
 const DIFFERENCE_BYTES_MAX: usize = 64 * 1024;
 
 /// Profiles that this version of Quorate supports at every feature level. `check-1` also needs an evaluator.
@@ -45,7 +45,7 @@ impl Operations {
         self.import_with_bindings(caller, id, query, file, None).await
     }
 
-    /// The same with the bindings that the draft is published with.
+    /// Imports a draft together with the bindings that it will be published with.
     pub async fn import_with_bindings(
         &self,
         caller: &Publisher,
@@ -195,7 +195,7 @@ pub(super) fn no_draft(process: &str) -> OperationError {
     OperationError::new(Code::NotFound, format!("There is no draft of {process}. Import its PROCESS.md first."))
 }
 
-/// `None` if the process was never published.
+/// Returns the latest version, or `None` if the process was never published.
 pub(super) fn latest_version(catalog: &dyn Read, org: &str, process: &str) -> Result<Option<VersionRow>, Fatal> {
     match read::head(catalog, org, process)? {
         Some(head) => read::version(catalog, org, process, head.latest),

@@ -26,10 +26,10 @@ use crate::api::envelope::retry;
 const GROUPS_MAX: usize = 200;
 const EXAMPLES_MAX: usize = 3;
 const LINE_CHARS_MAX: usize = 200;
-/// The same as for the decision `returned`.
+/// Maximum length of a note, as for the decision `returned`.
 const NOTE_CHARS_MAX: usize = 4000;
 const ID_BYTES: usize = 5;
-/// Steps to return at the same time.
+/// The number of steps to return at the same time.
 const CONCURRENCY: usize = 32;
 
 /// An escalated step.
@@ -198,7 +198,7 @@ impl Operations {
     }
 }
 
-/// Returns `until` and `limit`.
+/// Validates the request, and returns its `until` and `limit`.
 fn check(group: &str, request: &ReturnGroupRequest) -> Result<(Option<Timestamp>, usize), OperationError> {
     let mut issues = Vec::new();
     if group.len() != 2 * ID_BYTES || !group.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {

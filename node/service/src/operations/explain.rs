@@ -16,7 +16,7 @@ use super::{OperationError, Operations};
 const ASSUMED: &str = "A token or key can make somebody a machine, or limit an agent. To include that, ask with it.";
 
 impl Operations {
-    /// For any caller. A run that the caller may not read is `not_found`.
+    /// Explains rights to any caller. A run that the caller may not read is `not_found`.
     pub async fn explain_rights(&self, caller: &Caller, query: &RightsQuery) -> Result<Rights, OperationError> {
         if (query.person.is_some() || query.agent.is_some()) && !rights::reads_everything(caller) {
             return Err(OperationError::new(
@@ -38,7 +38,7 @@ impl Operations {
         Ok(Rights { groups: who.groups.iter().cloned().collect(), who: who.id, process, rights, notes })
     }
 
-    /// Also returns what it has assumed.
+    /// Returns the identity whose rights are explained, and the assumptions made about it.
     pub(super) async fn explained_identity(
         &self,
         caller: &Caller,

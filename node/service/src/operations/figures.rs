@@ -28,7 +28,6 @@ impl Operations {
         Ok(self.api.export_cases(caller, process, query).await?)
     }
 
-    /// Lists the runs behind a figure.
     pub async fn figure_runs(
         &self,
         caller: &Inspector,

@@ -8,16 +8,14 @@ use super::directory::OFFERED_MAX;
 use super::{Human, Inspector, OperationError, Operations};
 use crate::api::people::notices::groups_with_members;
 
-/// Only the groups of so many processes are listed.
+/// Maximum number of processes whose groups are listed.
 const PROCESSES_MAX: usize = 1000;
 
 impl Operations {
-    /// Lists the groups of the settings.
     pub async fn list_groups(&self, caller: &Inspector) -> Result<GroupList, OperationError> {
         self.groups(caller).await
     }
 
-    /// The groups that a form offers.
     pub async fn offered_groups(&self, caller: &Human) -> Result<Vec<String>, OperationError> {
         Ok(self.groups(caller).await?.items.into_iter().take(OFFERED_MAX).map(|group| group.name).collect())
     }

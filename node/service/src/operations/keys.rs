@@ -43,7 +43,7 @@ impl Operations {
         Ok(SigningKey { key, state: SigningKeyState::Signs, withdrawn_at: None, withdrawn_by: None })
     }
 
-    /// From now on, all tokens and URLs that the key has signed are refused.
+    /// Withdraws a signing key. From now on, all tokens and URLs that it has signed are refused.
     pub async fn withdraw_key(
         &self,
         caller: &ServerOperator,

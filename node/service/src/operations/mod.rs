@@ -102,7 +102,6 @@ pub type ReadProcess = fn(Option<&str>, &[u8]) -> Result<(Document, Workflows), 
 /// A server has the validator with which workers judge proposals.
 pub type CheckCorrection = fn(&json::Object, &json::Value, &json::Value) -> Option<String>;
 
-/// The operations of one node.
 #[derive(Clone)]
 pub struct Operations {
     pub api: Arc<Api>,
@@ -110,7 +109,6 @@ pub struct Operations {
     pub organizations: Live<BTreeMap<String, Organization>>,
     pub operated_by: Live<OperatedBy>,
     pub has_seen_group: HasSeenGroup,
-    /// The retention rules in the settings of this node.
     pub retention: Rules,
     /// The profiles that `describe` lists at every feature level.
     pub profiles: Vec<&'static str>,
@@ -122,7 +120,7 @@ pub struct Operations {
     pub plan: Plan,
     pub gate: CheckGate,
     pub diagnostics: Diagnose,
-    /// `None`: the cluster has no backup.
+    /// The cluster's backup, if it has one.
     pub backup: Option<Arc<dyn ClusterBackup>>,
     pub stores: Option<Arc<Stores>>,
 }

@@ -13,10 +13,10 @@ use quorate_statemachine::rights;
 use super::runs::check_reason;
 use super::{Inspector, OperationError, Operations, Operator, Owner};
 
-/// Of tools and agents in one organization. Each call reads all pauses.
+/// Maximum number of paused tools and agents in one organization. Each call reads all pauses.
 const NAMED_PAUSES_MAX: usize = 100;
 const NAME_BYTES_MAX: usize = 256;
-/// Bindings name an agent with this and its identity id.
+/// The prefix with which bindings name an agent by its identity id.
 const AGENT_PREFIX: &str = "agent:";
 
 impl Operations {
@@ -46,7 +46,7 @@ impl Operations {
         Ok(pauses::concerning(&self.catalog().await?, org, process, starter)?)
     }
 
-    /// Once this has succeeded, no call of the scope begins in any shard.
+    /// Pauses the writes of a scope. Once this has succeeded, no call of the scope begins in any shard.
     pub async fn pause_writes(
         &self,
         caller: &Owner,

@@ -132,7 +132,6 @@ impl Operations {
         Ok(())
     }
 
-    /// Those for the caller's processes.
     pub async fn suggested_drafts(&self, caller: &Viewer) -> Result<Vec<Suggestion>, OperationError> {
         let catalog = self.catalog().await?;
         let all = suggestions::all(&catalog, &caller.org, catalog.at)?;

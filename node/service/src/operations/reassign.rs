@@ -27,9 +27,9 @@ use super::take::item_id;
 use super::{Human, OperationError, Operations};
 use crate::api::envelope::retry;
 
-/// Items to read or to change at the same time.
+/// The number of items to read or to change at the same time.
 const CONCURRENCY: usize = 32;
-/// Shorter than the time that commands wait for an answer.
+/// Time limit of a reassignment. It is shorter than the time that commands wait for an answer.
 const TIME_LIMIT: Duration = Duration::from_secs(45);
 
 /// An open work item before the change.
@@ -42,7 +42,7 @@ struct Found {
     from: AssignedTo,
     is_test: bool,
     rules: ItemRules,
-    /// For an approval: the names of the person who requested the run.
+    /// The names of the person who requested the run, if the item is an approval.
     requester: Vec<String>,
     /// Whether it is an approval, or a question about calls, that the caller must not give to herself, and would.
     needs_second_person: bool,

@@ -115,7 +115,7 @@ impl Operations {
         Ok(stores.later_backup(&source).await)
     }
 
-    /// Before the release of a held cluster that is no copy. Returns whether the cluster is held.
+    /// Takes over the stores before the release of a held cluster that is no copy. Returns whether the cluster is held.
     pub(super) async fn take_over_stores(
         &self,
         caller: &ServerOperator,

@@ -23,9 +23,8 @@ use super::action_limits::unconfirmed_limits;
 use super::{Inspector, OperationError, Operations};
 use crate::backup::unknown_writes;
 
-/// Of each list.
 const PAGES_MAX: usize = 100;
-/// For each of the four parts. All of them end within the minute that a command waits.
+/// Time limit for each of the checklist's four parts. All of them end within the minute that a command waits.
 const PART_LIMIT: Duration = Duration::from_secs(12);
 const NAMES_MAX: usize = 20;
 

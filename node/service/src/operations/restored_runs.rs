@@ -13,7 +13,7 @@ use quorate_statemachine::shard::restored::check_confirmable;
 use super::{Inspector, OperationError, Operations, Owner};
 
 const NOTE_CHARS_MAX: usize = 1000;
-/// Runs to confirm at the same time.
+/// The number of runs to confirm at the same time.
 const CONCURRENCY: usize = 16;
 
 impl Operations {

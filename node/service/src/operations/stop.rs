@@ -25,7 +25,6 @@ impl Operations {
         Ok(typed(&self.api.find_run(caller, run).await?)?)
     }
 
-    /// Declines the request to stop a run.
     pub async fn decline_stop(
         &self,
         caller: &Owner,

@@ -81,7 +81,7 @@ impl Operations {
         stores.ok_or_else(|| OperationError::new(Code::NotFound, "This cluster owns no store, as is usual for a copy."))
     }
 
-    /// For the changes that a release causes. A repeated release finds them in the history, so they need no id of the caller.
+    /// Records the store changes that a release causes. A repeated release finds them in the history, so they need no id of the caller.
     pub(super) async fn record_takeover(
         &self,
         caller: &ServerOperator,

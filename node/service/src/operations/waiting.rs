@@ -10,7 +10,7 @@ use quorate_statemachine::catalog::{held, pauses, restore_log};
 use super::action_limits::unconfirmed_limits;
 use super::{Inspector, OperationError, Operations};
 
-/// The status must also answer while shards do not.
+/// Time limit for asking the shards. The status must also answer while they do not.
 const TIME_LIMIT: Duration = Duration::from_secs(2);
 const CONCURRENT_ORGANIZATIONS: usize = 4;
 const FINISH: &str = "To see all that is left: quorate cluster finish-restore";
@@ -48,7 +48,7 @@ impl Operations {
         Ok(lines)
     }
 
-    /// `None` if that is unknown.
+    /// Whether runs of these organizations wait after a restore. `None` if that is unknown.
     async fn has_restored_runs(&self, organizations: Vec<String>) -> Option<bool> {
         self.api.check_level(FeatureLevels::CONFIRMATIONS).ok()?;
         let pages = stream::iter(organizations).map(|org| async move {

@@ -22,7 +22,7 @@ pub struct Price {
 }
 
 impl Prices {
-    /// In millionths of the currency.
+    /// Returns the cost of these tokens, in millionths of the currency.
     #[expect(
         clippy::cast_precision_loss,
         clippy::cast_possible_truncation,

@@ -25,7 +25,7 @@ use quorate_statemachine::store::Fatal;
 use play::Player;
 
 pub const MOVES_MAX: usize = 200;
-/// Of all moves together, as JSON.
+/// Maximum size of all moves together, as JSON.
 pub const MOVES_BYTES_MAX: usize = 256 << 10;
 /// Callers of [`rehearse`] report [`IsLate`] after this time.
 pub const TIME_LIMIT: Duration = Duration::from_secs(5);

@@ -20,7 +20,7 @@ pub(super) struct Player<'a> {
     is_late: IsLate<'a>,
     /// A refused move can leave rows here. No move follows it.
     shard: Shard,
-    /// As of the last move that was played, like `now`.
+    /// The state after the last move that was played, like `now`.
     state: Option<State>,
     pub(super) now: Timestamp,
 }
@@ -263,7 +263,7 @@ fn decide(item: &WorkItem, decision: Decision) -> (Caller, Action) {
     (person(item.assignee().unwrap_or_default()), Action::Decide(Box::new(decide)))
 }
 
-/// Without an output, the state machine takes the work that the check escalated. It needs the evidence (CHK-CANDIDATE).
+/// Builds a submission without output, so that the work which the check escalated is taken. It needs the evidence (CHK-CANDIDATE).
 fn candidate(item: Option<&WorkItem>) -> Submission {
     let given = item.and_then(WorkItem::candidate).into_iter().flat_map(Record::evidence);
     let cited = given

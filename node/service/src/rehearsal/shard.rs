@@ -113,7 +113,7 @@ impl Shard {
         Ok(State { head: self.head()?, view, actions: self.actions(None)?, shown })
     }
 
-    /// Those of the run, or of one of its work items.
+    /// Returns the actions of the run, or of one of its work items.
     fn actions(&self, item: Option<u32>) -> Result<Actions, Fatal> {
         if !self.has_actions {
             return Ok(Actions::default());
@@ -123,7 +123,6 @@ impl Shard {
         view::actions::read(&found.first().ok_or_else(no_run)?.1).map_err(|error| Fatal(error.to_string()))
     }
 
-    /// The journal up to a revision.
     pub(super) fn changes(&self, revision: u64) -> Result<Vec<Change>, Fatal> {
         let (mut changes, mut next) = (Vec::new(), Some(1));
         while let Some(first) = next {

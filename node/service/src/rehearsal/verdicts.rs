@@ -11,13 +11,13 @@ use quorate_statemachine::shard::verdict::{CheckResult, judge};
 
 use crate::api::CheckSettings;
 
-/// For example, a yes-or-no question without `fail` is never unsure.
+/// Returns the verdicts that a check can give. For example, a yes-or-no question without `fail` is never unsure.
 pub(super) fn possible(check: &Check) -> Vec<PlayedVerdict> {
     let all = [PlayedVerdict::Pass, PlayedVerdict::Fail, PlayedVerdict::Unsure, PlayedVerdict::Unanswered];
     all.into_iter().filter(|verdict| evaluation(check, *verdict).is_some()).collect()
 }
 
-/// `None` if no answers give this verdict. Otherwise one question decides, and the others pass if they can.
+/// Invents answers that give this verdict, or returns `None` if none do. One question decides, and the others pass if they can.
 pub(super) fn evaluation(check: &Check, verdict: PlayedVerdict) -> Option<Evaluation> {
     let wanted = match verdict {
         PlayedVerdict::Pass => CheckResult::Pass,
@@ -47,7 +47,7 @@ fn judged_answers(question: &Question) -> Vec<(CheckResult, Answer)> {
     typical_answers(&question.kind).into_iter().map(|answer| (result(&answer), answer)).collect()
 }
 
-/// At least one answer for each result that the question can have.
+/// Returns at least one answer for each result that the question can have.
 fn typical_answers(kind: &QuestionKind) -> Vec<Answer> {
     let (zero, one) = (Number::from(0_u64), Number::from(1_u64));
     match kind {

@@ -19,7 +19,6 @@ use super::{Check, environment, with_causes};
 use crate::config::{Config, EmailConfig};
 
 const TEST: &str = "Test message from quorate doctor";
-/// No run has this id.
 const NO_RUN: RunId = RunId(ShardedId { shard: 0, random: [0; 10] });
 
 pub(super) fn mail<'a>(config: &'a Config, recipient: Option<&'a Address>) -> Vec<Check<'a>> {
@@ -210,7 +209,7 @@ fn test_id() -> String {
     format!("test-{}", uuid::Uuid::new_v4())
 }
 
-/// It has an item, because messages for chat programs show only the items.
+/// Builds the test message. It has an item, because messages for chat programs show only the items.
 fn letter(config: &Config) -> Letter {
     let item = Item {
         title: TEST.to_owned(),

@@ -23,7 +23,7 @@ use crate::config::Config;
 use report::Report;
 use secrets::Secrets;
 
-/// Checks that run at the same time.
+/// Maximum number of checks that run at the same time.
 const CONCURRENT_MAX: usize = 64;
 
 /// Try every service in the settings of `quorate serve`
@@ -71,7 +71,7 @@ impl<'a> Check<'a> {
         Self { service: service.to_owned(), name, outcome: Box::pin(outcome) }
     }
 
-    /// For an outcome that needs no call.
+    /// Returns a check whose outcome is known without a call.
     fn known(service: &str, name: &'static str, outcome: Outcome) -> Self {
         Self::new(service, name, std::future::ready(outcome))
     }

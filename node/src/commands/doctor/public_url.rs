@@ -13,9 +13,9 @@ use super::{Check, with_causes};
 use crate::config::Config;
 
 const SERVICE: &str = "public URL";
-/// Changes nothing, and every caller may call it.
+/// A call of `describe`, which changes nothing, and which every caller may make.
 const DESCRIBE: &str = r#"{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"describe","arguments":{}}}"#;
-/// For the other arguments of an upload.
+/// The room for the arguments of an upload other than its content.
 const UPLOAD_OVERHEAD_BYTES: u64 = 1024;
 /// The rest of a response is not read.
 const RESPONSE_BYTES_MAX: usize = 64 << 10;
@@ -23,7 +23,7 @@ const RESPONSE_BYTES_MAX: usize = 64 << 10;
 #[derive(Clone)]
 struct Site {
     client: Client,
-    /// Without a slash at the end.
+    /// The public URL, without a trailing slash.
     url: String,
 }
 

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::secrets::Secrets;
 
-/// An error can be a whole web page.
+/// Maximum length of a shown error, which can be a whole web page.
 const TEXT_CHARS_MAX: usize = 800;
 
 pub(super) struct Report {

@@ -20,9 +20,9 @@ use crate::config::Config;
 enum Purpose {
     /// Lists, writes, reads and deletes.
     Backup,
-    /// Writes, reads and deletes.
+    /// The store of uploads, which is written, read and deleted from.
     Uploads,
-    /// Only writes.
+    /// The archive of records, which is only written to.
     Archive,
     /// Writes and reads, since the nodes of a cluster check that they share it.
     SharedArchive,
@@ -89,7 +89,7 @@ impl Purpose {
     }
 }
 
-/// Returns what was done.
+/// Tests a store, and returns a description of what was done.
 async fn probe(store: &dyn ObjectStore, purpose: Purpose) -> Result<String, String> {
     let tester = format!("quorate-doctor-{}", uuid::Uuid::new_v4());
     let is_backup = purpose == Purpose::Backup;

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::ledger::{Ledger, Outcome, Write};
 use super::runs::{Record, Run};
 
-/// Of each kind. The counts are always complete.
+/// Maximum number of findings listed of each kind. The counts are always complete.
 const LISTED_MAX: usize = 20;
 
 #[derive(Debug, Default, PartialEq, Eq, Serialize)]
@@ -15,11 +15,11 @@ const LISTED_MAX: usize = 20;
 pub(super) struct Counts {
     pub(super) acknowledged: usize,
     pub(super) refused: usize,
-    /// Never answered.
+    /// The number of writes that were never answered.
     pub(super) unknown: usize,
-    /// Acknowledged, but not stored.
+    /// The number of writes that were acknowledged, but not stored.
     pub(super) lost: usize,
-    /// Stored more than once.
+    /// The number of writes that were stored more than once.
     pub(super) doubled: usize,
     /// Refused but stored, or acknowledged and later refused.
     pub(super) wrong_answers: usize,

@@ -18,7 +18,7 @@ pub(super) struct Ledger {
 pub(super) struct Write {
     /// The name of the event, which no other write has.
     pub(super) name: String,
-    /// Index of its run.
+    /// The index of the write's run.
     pub(super) run: usize,
     /// Index of the node that got its last call.
     pub(super) node: usize,
@@ -30,10 +30,10 @@ pub(super) struct Write {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     Acknowledged,
-    /// It was acknowledged, but the same call was refused later.
+    /// The write was acknowledged, but the same call was refused later.
     Contradicted,
     Refused,
-    /// It may or may not have taken effect. Both are correct.
+    /// The write may or may not have taken effect. Both are correct.
     Unknown,
 }
 
@@ -92,7 +92,7 @@ impl Recorder {
         self.ledger.borrow_mut().errors.push(FailedCall { node, at_ms: self.now_ms(), reason });
     }
 
-    /// Also prints it.
+    /// Records an event of the drill, and prints it.
     pub(super) fn add_event(&self, kind: EventKind, text: String) {
         let at_ms = self.now_ms();
         eprintln!("{:>8}  {text}", seconds(at_ms));
@@ -115,7 +115,7 @@ impl Recorder {
     }
 }
 
-/// Such as `12.3 s`.
+/// Formats milliseconds as seconds, such as `12.3 s`.
 pub(super) fn seconds(ms: u64) -> String {
     format!("{}.{} s", ms / 1000, ms % 1000 / 100)
 }

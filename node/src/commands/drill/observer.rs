@@ -19,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const START_TIMEOUT: Duration = Duration::from_secs(2);
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(10);
 const SPREAD_QUIET_TIME: Duration = Duration::from_secs(1);
-/// Groups that one event names.
+/// Maximum number of groups that one event names.
 const NAMED_MAX: usize = 6;
 
 /// Returns the status if a drill may start. A leader that moves right now is no reason to refuse.

@@ -11,7 +11,7 @@ const WIDTH: u64 = 816;
 const BARS_TOP: u64 = 12;
 const BARS_HEIGHT: u64 = 130;
 const ROW_HEIGHT: u64 = 20;
-/// In a longer drill, a bar shows the average of several seconds.
+/// Maximum number of bars in the chart. In a longer drill, a bar shows the average of several seconds.
 const BARS_MAX: usize = 180;
 
 #[derive(Template)]
@@ -39,7 +39,7 @@ struct Shape {
 }
 
 struct Label {
-    /// `end` or `middle`.
+    /// The SVG text anchor: `end` or `middle`.
     anchor: &'static str,
     x: u64,
     y: u64,
@@ -97,7 +97,7 @@ impl Chart<'_> {
         LEFT + ms.min(end) * WIDTH / end
     }
 
-    /// Acknowledged writes, with the errors on top of them.
+    /// Draws the bars: acknowledged writes, with the errors on top of them.
     fn add_bars(&mut self) {
         let step = self.report.per_second.len().div_ceil(BARS_MAX).max(1);
         let average = |part: &[Second]| Second {

@@ -10,11 +10,11 @@ use super::check::{Counts, Gap, Violation, check, gaps};
 use super::ledger::{Event, EventKind, Ledger, seconds};
 use super::runs::{Record, Run};
 
-/// A shorter gap is not listed.
+/// The shortest gap that is listed.
 const NOTABLE_GAP_MS_MIN: u64 = 250;
 /// The longest gaps are listed. On a slow cluster, all would hide the other events.
 const GAPS_MAX: usize = 16;
-/// Different errors that are listed, the most frequent first.
+/// Maximum number of different errors that are listed, the most frequent first.
 const ERRORS_MAX: usize = 50;
 
 /// What a drill was asked to do.
@@ -48,13 +48,13 @@ pub(super) struct Report {
     pub(super) cluster: Option<String>,
     pub(super) started_at: String,
     pub(super) duration_ms: u64,
-    /// `local`, `watch` or `move_leaders`.
+    /// The drill's mode: `local`, `watch` or `move_leaders`.
     pub(super) mode: &'static str,
     /// The shards that got writes.
     pub(super) shards: Vec<u16>,
     #[serde(flatten)]
     pub(super) counts: Counts,
-    /// Calls that failed. Their writes were sent again, unless they were refused.
+    /// The number of calls that failed. Their writes were sent again, unless they were refused.
     pub(super) errors: usize,
     pub(super) longest_gap_ms: u64,
     /// The time between two writes to a shard. A gap cannot be measured more exactly.

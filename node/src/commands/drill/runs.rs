@@ -18,10 +18,10 @@ use serde_json::{Value, json};
 use super::target::{CallError, Target, until_known};
 
 const NAME: &str = "quorate-drill";
-/// Tells this process from one of the organization with the same name.
+/// The description that tells the drill's process from one of the organization with the same name.
 const DESCRIPTION: &str = "Holds the test writes of quorate cluster drill. It does nothing.";
 const REASON: &str = "Test run of quorate cluster drill";
-/// With more runs, each would get too few writes to show a gap.
+/// Maximum number of shards with a test run. With more runs, each would get too few writes to show a gap.
 const SHARDS_MAX: usize = 16;
 const RECORD_TIMEOUT: Duration = Duration::from_mins(2);
 
@@ -49,7 +49,7 @@ impl<'a> TestRuns<'a> {
         Self { target, wait, drill: uuid::Uuid::new_v4().to_string(), has_process: false, runs: Vec::new() }
     }
 
-    /// Call [`Self::remove`] afterwards, also after an error.
+    /// Starts the test runs. Call [`Self::remove`] afterwards, also after an error.
     pub(super) async fn start(&mut self, status: &ClusterStatus) -> anyhow::Result<()> {
         self.publish().await?;
         for shard in choose_shards(status) {
@@ -86,7 +86,6 @@ impl<'a> TestRuns<'a> {
         Ok(self.change(&format!("/processes/{NAME}/{action}"), body).await?)
     }
 
-    /// One for each run.
     pub(super) async fn records(&self) -> Vec<Record> {
         let read = async |run: &Run| {
             let path = format!("/runs/{}/record", run.id);

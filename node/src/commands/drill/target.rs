@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 /// After this time, a write is sent again through another node.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// A node answers within 10 seconds, if only with `retry`.
+/// Time limit of an administration request. A node answers within 10 seconds, if only with `retry`.
 const ADMIN_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 const NODES_MAX: usize = 64;
@@ -49,13 +49,13 @@ impl CallError {
 pub(super) struct Target {
     admin: Client,
     pub(super) nodes: Vec<Node>,
-    /// Only one call at a time may renew a login.
+    /// A lock that lets only one call at a time renew a login.
     token_lock: Mutex<()>,
 }
 
 /// A listener for clients, or a load balancer.
 pub(super) struct Node {
-    /// Its URL as the operator knows it.
+    /// The node's URL as the operator knows it.
     pub(super) name: String,
     mcp_url: String,
     http: Http,
@@ -142,7 +142,7 @@ impl Target {
 }
 
 impl Node {
-    /// The same listener under the host of the public URL. A node's certificate and `allowed_hosts` often have only that name.
+    /// Returns this listener under the host of the public URL. A node's certificate and `allowed_hosts` often have only that name.
     fn with_public_name(&self, public: &Url, authorities: Option<&[u8]>) -> Option<Self> {
         let mut url = Url::parse(&self.mcp_url).ok()?;
         let http = client_connecting_to(url.host_str()?, authorities, TIMEOUT).ok()?;
@@ -169,7 +169,7 @@ fn no_answer(error: &reqwest::Error) -> CallError {
     CallError::Unknown(if error.is_timeout() { "no answer in time".to_owned() } else { short(&root_cause(error)) })
 }
 
-/// From a proxy, from a node that is starting, or about the token.
+/// Converts an answer from a proxy, from a node that is starting, or about the token into an error.
 fn other_answer(status: StatusCode, text: &str) -> CallError {
     let answer: Value = serde_json::from_str(text).unwrap_or_default();
     let reason = short(answer["error_description"].as_str().unwrap_or(text));

@@ -14,7 +14,7 @@ use super::ledger::{Outcome, Recorder, Write};
 use super::runs::Run;
 use super::target::{CallError, Target};
 
-/// For each run, also behind a load balancer.
+/// Minimum number of writers for each run, also behind a load balancer.
 const WRITERS_MIN: usize = 3;
 /// Every fifth write is sent again through another node after its answer. It must not take effect again.
 const REPEAT_EVERY: u64 = 5;
@@ -50,7 +50,7 @@ struct Writer<'a> {
     number: usize,
     run: usize,
     run_id: &'a str,
-    /// Of its request ids.
+    /// The prefix of this writer's request ids.
     prefix: String,
 }
 

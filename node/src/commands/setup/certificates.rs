@@ -9,14 +9,14 @@ use quorate_adapters::peers::{ClusterTls, check_certificate};
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 
-/// Certificates of later nodes must name the same issuer, so this never changes.
+/// The name of the nodes' CA. Certificates of later nodes must name the same issuer, so it never changes.
 const NODES_CA: &str = "Quorate nodes CA";
 const CA_DAYS: i64 = 20 * 365;
 const NODE_DAYS: i64 = 10 * 365;
-/// Apple's systems refuse more than 825 days.
+/// The lifetime of a server certificate. Apple's systems refuse more than 825 days.
 const SERVER_DAYS: i64 = 2 * 365;
 
-/// In PEM format.
+/// A certificate and its key, in PEM format.
 pub(super) struct Pair {
     pub(super) certificate: String,
     pub(super) key: String,
@@ -32,12 +32,12 @@ impl Authority {
         Self::create(NODES_CA)
     }
 
-    /// Browsers mix up CAs with the same name.
+    /// Creates the CA for clients with a random name, since browsers mix up CAs with the same name.
     pub(super) fn for_clients() -> anyhow::Result<Self> {
         Self::create(&format!("Quorate web CA {:08x}", uuid::Uuid::new_v4().as_fields().0))
     }
 
-    /// One that [`Self::for_nodes`] has created.
+    /// Loads a CA that [`Self::for_nodes`] has created.
     pub(super) fn of_nodes(pair: Pair) -> anyhow::Result<Self> {
         let key = KeyPair::from_pem(&pair.key).context("ca.key is not a key in PEM format")?;
         Ok(Self { pair, issuer: Issuer::new(authority_params(NODES_CA)?, key) })

@@ -16,12 +16,12 @@ const WAITING_CLAIMS: u32 = 55;
 /// This claim has a rework, a failed check, a lost lease and a failed transfer.
 const EVENTFUL_CLAIM: u32 = 45;
 const HOTEL_MAX: u32 = 45_000;
-/// As in `bindings.yaml`: finance approves a larger sum.
+/// The sum above which finance approves, as in `bindings.yaml`.
 const THRESHOLD: u32 = 40_000;
 /// A review with this sentence fails its check.
 pub(super) const NO_RECEIPT: &str = "The taxi has no receipt.";
 
-/// Address, name and group.
+/// The address, name and group of each sample person.
 pub(super) const PEOPLE: [(&str, &str, &str); 9] = [
     ("amara@example.com", "Amara Okafor", "g_requesters"),
     ("jonas@example.com", "Jonas Müller", "g_requesters"),

@@ -64,7 +64,7 @@ pub(crate) fn watched(calls: &[Call], offered: &BTreeSet<u32>) -> Vec<u32> {
 pub(super) struct Tick {
     pub(super) action: u32,
     pub(super) is_ticked: bool,
-    /// Such as `needs-0 needed-1`, with positions in [`Controls::watched`].
+    /// The CSS classes, such as `needs-0 needed-1`, with positions in [`Controls::watched`].
     pub(super) classes: String,
 }
 

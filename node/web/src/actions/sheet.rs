@@ -12,9 +12,9 @@ const CALLS_MAX: usize = 20;
 #[template(path = "sheet.html")]
 pub(super) struct Sheet<'a> {
     pub(super) calls: &'a [Call],
-    /// Set if the calls are alike, and form a table.
+    /// The column names, set if the calls are alike and form a table.
     pub(super) columns: Option<Vec<&'a str>>,
-    /// `None` for calls that only explain the past.
+    /// The form controls, or `None` for calls that only explain the past.
     pub(super) controls: Option<&'a Controls>,
     /// Whether the page has the headline of these calls above the sheet.
     pub(super) has_headline: bool,

@@ -2,7 +2,7 @@
 
 use quorate_model::admin::{BlockerStatus, ClusterStatus};
 
-/// Between the reasons of a node.
+/// The separator between the reasons of a node.
 const SEPARATOR: &str = "; ";
 
 pub(super) fn remove_repeats(status: &mut ClusterStatus) {

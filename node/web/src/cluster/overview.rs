@@ -9,7 +9,6 @@ const BEHIND_MAX: u64 = 100;
 
 pub(super) struct Overview {
     pub(super) summary: String,
-    /// The node that has answered.
     pub(super) answered_by: u64,
     pub(super) blockers: Vec<BlockerStatus>,
     pub(super) waiting: Vec<String>,
@@ -40,7 +39,7 @@ pub(super) struct Node {
 pub(super) struct Group {
     pub(super) name: String,
     pub(super) has_leader: bool,
-    /// One for each node.
+    /// The group's replica on each node, if that node has one.
     pub(super) replicas: Vec<Option<Replica>>,
 }
 

@@ -30,7 +30,6 @@ pub(super) struct Answer {
     request: String,
 }
 
-/// A change of a node.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Action {
     Drain,

@@ -23,7 +23,7 @@ pub(super) const TICKED: &str = "ticked";
 /// Carries the positions of the unticked actions to the page after a correction, where actions have new numbers.
 pub(super) const UNTICKED: &str = "unticked";
 
-/// Those that approving makes.
+/// Returns the actions that approving will make.
 pub(super) fn open_actions(actions: &Actions) -> impl Iterator<Item = &Action> {
     actions.actions.iter().filter(|action| action.state == "open")
 }

@@ -24,7 +24,7 @@ use crate::visitor::Visitor;
 pub(super) const UNSEEN: &str = "unseen";
 const TOLD_PROPOSALS_MAX: usize = 100;
 
-/// Empty for other work items.
+/// The part of the decision page that only approvals have. It is empty for other work items.
 #[derive(Default)]
 pub(super) struct Approval {
     pub(super) actions: Actions,

@@ -11,7 +11,7 @@ use crate::lists::group_name;
 /// A choice. Its button shows once it is chosen.
 #[derive(Clone, Debug)]
 pub(super) struct Way {
-    /// See [`super::send::decision`].
+    /// The form value, which [`super::send::decision`] reads.
     pub(super) value: String,
     /// Which of the style's classes `pick-…` and `on-…` it uses: `yes`, `omit`, `hand`, `third`, `no` or `end`.
     pub(super) class: &'static str,
@@ -28,7 +28,7 @@ pub(super) struct Way {
 pub(super) struct Ballot {
     pub(super) heading: String,
     pub(super) ways: Vec<Way>,
-    /// To end the run. Kept apart, so that nobody chooses it by mistake.
+    /// The option that ends the run. It is kept apart, so that nobody chooses it by mistake.
     pub(super) end: Option<Way>,
     /// The classes and texts of the buttons.
     pub(super) buttons: Vec<(&'static str, String)>,
@@ -141,7 +141,7 @@ impl Ballot {
 }
 
 impl Ballot {
-    /// For a page that cannot show the calls which an approval or a return allows.
+    /// Removes the options that allow calls, on a page that cannot show those calls.
     pub(super) fn remove_approval(&mut self) {
         self.ways.retain(|way| way.class != "yes");
         self.buttons.retain(|(class, _)| *class != "yes");
@@ -177,7 +177,7 @@ fn returning(offer: &Offer) -> Option<&'static str> {
 /// The choices that the tool `decide` lacks.
 pub(super) const SKIPPED: &str = "skipped";
 pub(super) const MADE_BY_HAND: &str = "made_by_hand";
-/// Comes before the id of the next step in the value of a choice.
+/// The prefix before the id of the next step, in the value of a choice.
 pub(super) const ROUTE: &str = "to.";
 
 /// The steps to choose from when the work is done.

@@ -9,11 +9,11 @@ use crate::Web;
 use crate::item::run::{Item, Run};
 use crate::story::{Entry, Reader};
 
-/// The lists are those of [`story::Briefing`].
+/// The briefing on a decision page, with the lists of [`story::Briefing`].
 pub(super) struct Briefing {
     pub(super) warnings: Vec<String>,
     pub(super) causes: Vec<Entry>,
-    /// Since when, and what.
+    /// The changes of steps, with a label that says since when.
     pub(super) changed: Option<(&'static str, Vec<StepChanges>)>,
     pub(super) results: Vec<Entry>,
     pub(super) decisions: Vec<Entry>,

@@ -60,7 +60,7 @@ pub(super) struct Call {
 struct OpenItem {
     id: String,
     step: String,
-    /// Of its escalation.
+    /// The note of the step's escalation.
     note: Option<String>,
 }
 
@@ -86,7 +86,7 @@ impl Call {
         Self { step: run.titles.step(&found.step), at, found }
     }
 
-    /// For templates.
+    /// Whether the visitor can give this answer about the call.
     fn takes(&self, answer: &str) -> bool {
         self.found
             .answers
@@ -94,7 +94,7 @@ impl Call {
             .any(|possible| json!(possible) == answer && !self.found.refused.contains_key(possible))
     }
 
-    /// For templates: why the visitor lacks some answers.
+    /// Returns the reasons why the visitor cannot give some answers.
     fn refusals(&self) -> BTreeSet<&str> {
         self.found.refused.values().map(String::as_str).collect()
     }
@@ -150,12 +150,12 @@ impl CallsPage {
         Self::new(web, visitor, &run, &web.api.run_calls(&visitor.caller, run.id()?, None).await?).await
     }
 
-    /// For templates: the button for that answer.
+    /// Returns the button text for the answer that a call did not happen.
     fn not_happened(&self) -> &'static str {
         if self.has_ended { "It did not happen" } else { "It did not happen: make it again" }
     }
 
-    /// For templates: the note of a refused answer.
+    /// Returns the note that the visitor typed for an answer that was refused.
     fn typed(&self, call: &Call, answer: &str) -> &str {
         let sent = self.refused.as_ref().map(|(_, sent)| sent);
         let is_here = |sent: &&Answer| {

@@ -12,7 +12,6 @@ use quorate_model::view::{self, StepData};
 use crate::item::run::Run;
 use crate::story::Reader;
 
-/// The changes of one step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct StepChanges {
     pub(super) step: String,
@@ -22,7 +21,7 @@ pub(super) struct StepChanges {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Row {
     pub(super) label: String,
-    /// Empty if there was nothing.
+    /// The earlier value. Empty if there was none.
     pub(super) before: String,
     pub(super) now: String,
 }

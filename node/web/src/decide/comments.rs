@@ -52,7 +52,7 @@ struct Page {
     warned: String,
     issues: Vec<String>,
     limit: Limit,
-    /// Safe HTML.
+    /// The list of people to pick from, as safe HTML.
     people: String,
     request: String,
 }
@@ -165,7 +165,7 @@ pub(super) async fn send(
 }
 
 impl Page {
-    /// For templates.
+    /// Whether the run has not ended.
     fn is_open(&self) -> bool {
         matches!(&*self.run.state, "active" | "waiting")
     }

@@ -15,7 +15,7 @@ use crate::error::PageError;
 use crate::item::run::Run;
 use crate::visitor::Visitor;
 
-/// Longer texts are not shown within a page, in bytes.
+/// Maximum size of a text file that is shown within a page.
 const TEXT_BYTES_MAX: u64 = 16 << 10;
 /// How many texts a page shows.
 const TEXTS_MAX: usize = 3;
@@ -61,7 +61,7 @@ pub(super) async fn texts(web: &Web, run: &Run, files: &[String], infos: &FileIn
     texts
 }
 
-/// `None` unless the bytes are UTF-8, or UTF-16 with a byte order mark. Other encodings could only be guessed, and evidence must not
+/// Decodes UTF-8, or UTF-16 with a byte order mark. Other encodings give `None`: they could only be guessed, and evidence must not
 /// show other characters than it has.
 fn readable(bytes: &[u8]) -> Option<String> {
     decode(bytes).filter(|text| !text.contains('\0'))

@@ -16,7 +16,7 @@ use crate::visitor::Visitor;
 
 /// The agent's next call is looked for among so many of the visitor's items.
 const ITEMS_MAX: usize = 50;
-/// A larger call is shown only on its own page.
+/// Maximum size of the next call as a preview. A larger one is shown only on its own page.
 const NEXT_BYTES_MAX: u64 = 16 << 10;
 
 fn input<'a>(run: &'a Run, name: &str) -> Option<&'a str> {

@@ -64,15 +64,15 @@ pub(super) struct Page {
     issues: Vec<(String, String)>,
     is_test: bool,
     name: String,
-    /// Such as “Approval”, unless the title of the step says it.
+    /// The label of the item's kind, such as “Approval”, unless the title of the step says it.
     kind: Option<&'static str>,
     /// An approval has no form to fill in, so its choice comes right after its question.
     is_approval: bool,
     approval: Approval,
-    /// Set if approving makes actions. The page has another layout then.
+    /// The proposed actions, if approving makes any. The page has another layout then.
     proposal: Option<Proposal>,
     quotes: Vec<Quote>,
-    /// Those of the run, if its step is escalated, and the question is not about all of them.
+    /// The run's actions, if its step is escalated and the question is not about all of them.
     actions: Option<CallList>,
     numbers: Vec<Number>,
     /// The person for whose answer the item waits.
@@ -83,30 +83,30 @@ pub(super) struct Page {
     step: String,
     /// What the visitor has done in this run.
     own_part: Vec<String>,
-    /// Safe HTML.
+    /// The instruction, as safe HTML.
     asked: String,
-    /// Safe HTML.
+    /// The process's body, as safe HTML.
     body: String,
     briefing: Briefing,
-    /// Those that agents may ask for again after this decision.
+    /// The calls that agents may ask for again after this decision.
     calls: Vec<Call>,
     omitted_calls: u64,
     inputs: Vec<Datum>,
     started_by: String,
     started: Option<Moment>,
     work: Option<Work>,
-    /// `None` if the visitor may not decide.
+    /// The decisions on offer, or `None` if the visitor may not decide.
     ballot: Option<Ballot>,
     standing: Standing,
     deciders: String,
     due: Option<Moment>,
-    /// For paper.
+    /// The exact due time, shown only in print.
     exact_due: Option<Moment>,
     is_overdue: bool,
     request: String,
     snapshot: String,
     seen: String,
-    /// Safe HTML.
+    /// The list of people to pick from, as safe HTML.
     people: String,
     posted: Posted,
     /// Whose answers the browser keeps.
@@ -282,22 +282,22 @@ impl Page {
         }
     }
 
-    /// For templates: what was typed, or nothing.
+    /// Returns what the visitor typed into this field, or an empty string.
     fn typed(&self, name: &str) -> &str {
         self.posted.one(name).unwrap_or_default()
     }
 
-    /// For templates: whether the instruction contains values of the run.
+    /// Whether the instruction contains values of the run.
     fn has_values(&self) -> bool {
         self.asked.contains(prose::VALUE_START)
     }
 
-    /// For templates: whether a return or a rework would do that.
+    /// Whether a return or a rework would make calls again.
     fn makes_calls_again(&self) -> bool {
         self.calls.iter().any(|call| call.found.is_made_again())
     }
 
-    /// For templates.
+    /// Whether the form control with this id has an issue.
     fn is_wrong(&self, id: &str) -> bool {
         self.issues.iter().any(|(control, _)| control == id)
     }

@@ -37,7 +37,7 @@ pub(super) struct Proposal {
 }
 
 impl Proposal {
-    /// Also gives the calls of `approval` their controls. `None` unless approving makes an action.
+    /// Builds the proposal, and gives the calls of `approval` their controls. `None` unless approving makes an action.
     pub(super) fn new(
         (run, item): (&Run, &Item),
         approval: &mut Approval,

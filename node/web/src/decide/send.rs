@@ -235,7 +235,7 @@ fn busy() -> PageError {
     PageError::Refused(ErrorDetails { code: "retry".to_owned(), message, issues: Vec::new() })
 }
 
-/// For handlers.
+/// The extractor through which handlers get the body reader.
 pub(super) type Bodies = axum::Extension<Arc<BodyReader>>;
 
 #[cfg(test)]

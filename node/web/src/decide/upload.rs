@@ -15,14 +15,12 @@ use crate::visitor::Visitor;
 
 #[derive(Serialize)]
 pub(super) struct Uploaded {
-    /// The ids.
     files: Vec<String>,
     issues: Vec<String>,
 }
 
 #[derive(Deserialize)]
 pub(super) struct Target {
-    /// The run of the form.
     #[serde(default)]
     run: String,
 }
@@ -50,7 +48,7 @@ impl Limit {
         Ok(Self { bytes: described.max_upload_bytes.unwrap_or(0) })
     }
 
-    /// For templates. Rounded down, so that a file of this size fits.
+    /// Formats the size limit, rounded down so that a file of this size fits.
     pub(super) fn text(&self) -> String {
         let units = [(1_000_000, "MB"), (1000, "kB")];
         let (size, unit) = units.into_iter().find(|(size, _)| self.bytes >= *size).unwrap_or((1, "bytes"));

@@ -15,12 +15,12 @@ use crate::Web;
 use crate::error::PageError;
 use crate::visitor::Visitor;
 
-/// Then the page asks again. Proxies close requests that take longer.
+/// Maximum duration of a long poll. Then the page asks again. Proxies close requests that take longer.
 const WAIT_MAX: Duration = Duration::from_secs(25);
 
 #[derive(Deserialize)]
 pub(super) struct Shown {
-    /// That of the page.
+    /// The snapshot of the run data that the page shows.
     #[serde(default)]
     snapshot: String,
 }

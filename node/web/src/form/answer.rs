@@ -9,13 +9,13 @@ use super::budget::{Budget, row_bytes, too_many_rows};
 use super::{Posted, column_name, control_name, paste_name};
 use crate::time::Clock;
 
-/// Further questions about one field are not shown: the person has to correct their texts.
+/// Maximum number of questions shown about one field. Beyond that, the person has to correct their texts.
 const QUESTIONS_MAX: usize = 1000;
 
 /// Asks which meaning a text has.
 #[derive(Clone, Debug)]
 pub(crate) struct Question {
-    /// Of the radio buttons. It contains the text, so that an answer never counts for another one.
+    /// The name of the radio buttons. It contains the text, so that an answer never counts for another one.
     pub(crate) name: String,
     pub(crate) typed: String,
     pub(crate) readings: Vec<Reading>,
@@ -25,7 +25,7 @@ pub(crate) struct Question {
 
 #[derive(Default)]
 pub(super) struct Answer {
-    /// `None`: not answered. If there are issues, the tool refuses it.
+    /// The field's value, or `None` if it was left empty. If there are issues, the tool refuses it.
     pub(super) value: Option<Value>,
     pub(super) issues: Vec<String>,
     pub(super) questions: Vec<Question>,
@@ -56,7 +56,7 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// `None`: the control is empty. An issue starts with `place`.
+    /// Parses a control's text, or returns `None` if it is empty. An issue starts with `place`.
     fn value(&mut self, declared: &Declared, text: &str, place: &str) -> Option<Value> {
         // Browsers send line ends as CR LF.
         let text = text.replace("\r\n", "\n").replace('\r', "\n");

@@ -7,7 +7,7 @@ use agentprocess::FieldType;
 use agentprocess::json::Value;
 use quorate_model::input::Declared;
 
-/// For all lists of a form together.
+/// Maximum size of all lists of a form together.
 const FORM_BYTES_MAX: usize = 8 << 20;
 /// The markup of a control and of a choice, without their texts.
 const CONTROL_BYTES: usize = 300;
@@ -47,7 +47,6 @@ pub(super) fn declaration(name: &str, source: &Value) -> Declared {
     declared
 }
 
-/// The size of an empty row of the list.
 pub(super) fn row_bytes(name: &str, list: &Declared, has_columns: bool) -> usize {
     let control = |label: &str, kind: FieldType| {
         let yes_and_no = if kind == FieldType::Boolean { 3 * CHOICE_BYTES } else { 0 };

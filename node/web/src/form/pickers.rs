@@ -52,7 +52,7 @@ pub(crate) async fn address_list(web: &Web, visitor: &Visitor, declared: &Object
     datalist("people", colleagues(web, visitor).await.into_iter().filter_map(|it| Some((it.address?, it.name))))
 }
 
-/// `groups`.
+/// Returns the `<datalist>` of groups, with the id `groups`.
 pub(crate) async fn group_list(web: &Web, visitor: &Visitor) -> String {
     let Ok(human) = visitor.human() else { return String::new() };
     let groups = web.operations.offered_groups(&human).await.unwrap_or_default();

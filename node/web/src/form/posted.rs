@@ -19,7 +19,6 @@ impl Posted {
         self.0.remove(name).unwrap_or_default()
     }
 
-    /// The texts of all controls with this name.
     pub(crate) fn all(&self, name: &str) -> &[String] {
         self.0.get(name).map(Vec::as_slice).unwrap_or_default()
     }

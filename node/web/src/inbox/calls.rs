@@ -17,7 +17,7 @@ pub(super) struct Row {
     pub(super) calls: String,
 }
 
-/// `None` if the shards do not answer.
+/// Reads the unsettled calls of the visitor's processes, or returns `None` if the shards do not answer.
 pub(super) async fn read(web: &Web, visitor: &Visitor) -> Option<Unsettled> {
     if !visitor.owns_any() {
         return Some(Unsettled::default());

@@ -15,7 +15,7 @@ use crate::actions::HeadlineHtml;
 use crate::lists::{Number, Versions, first_numbers};
 use crate::visitor::Visitor;
 
-/// Of the actions of one item. With more, its row has only their number.
+/// Maximum size of one item's actions. With more, its row shows only their number.
 const BYTES_MAX: u64 = 32 << 10;
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 
@@ -23,7 +23,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(5);
 pub(super) struct Cases {
     of_runs: BTreeMap<RunId, Case>,
     failed_checks: BTreeSet<RunId>,
-    /// For approvals that allow calls, or of which that is not known.
+    /// The summaries of approvals that allow calls, or of which that is not known.
     allowed: BTreeMap<WorkItemId, Summary>,
 }
 
@@ -93,7 +93,7 @@ impl Cases {
         case.map(|case| first_numbers(case, titles, locale)).unwrap_or_default()
     }
 
-    /// For the order “Largest first”.
+    /// Returns the amount by which “Largest first” sorts an item.
     pub(super) fn size(&self, item: &InboxItem, titles: &Titles) -> Option<f64> {
         let of_run = || Some(self.numbers(item, titles, Locale::default()).first()?.value);
         self.allowed.get(&item.id).map_or_else(of_run, |summary| summary.size)

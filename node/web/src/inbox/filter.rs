@@ -14,13 +14,12 @@ use crate::Web;
 use crate::lists::{Versions, with_query};
 use crate::session::cookie;
 
-/// Saved filters have the keys 6 to 9.
+/// Maximum number of saved filters, which have the keys 6 to 9.
 const SAVED_MAX: usize = 4;
-/// In characters.
+/// Maximum length of a search text, in characters.
 const SEARCH_MAX: usize = 100;
 const SAVED_FOR_S: u64 = 365 * 24 * 3600;
 
-/// Which items the inbox shows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Show {
     #[default]
@@ -28,14 +27,14 @@ pub(super) enum Show {
     Approvals,
     Tasks,
     FromAgents,
-    /// Only those that no colleague can decide instead.
+    /// Only the items that no colleague can decide instead.
     Mine,
 }
 
 impl Show {
     pub(super) const ALL: [Self; 5] = [Self::All, Self::Approvals, Self::Tasks, Self::FromAgents, Self::Mine];
 
-    /// In addresses.
+    /// Returns this filter's value in URLs.
     fn word(self) -> &'static str {
         match self {
             Self::All => "",
@@ -81,7 +80,7 @@ pub(crate) struct Address {
 pub(crate) struct Filter {
     pub(super) show: Show,
     pub(super) search: String,
-    /// Empty: all processes.
+    /// The process to show, or empty for all.
     pub(super) process: String,
     pub(super) order: Order,
 }
@@ -100,7 +99,6 @@ impl From<Address> for Filter {
     }
 }
 
-/// A link to a filter.
 pub(super) struct View {
     pub(super) name: String,
     pub(super) address: String,
@@ -111,7 +109,7 @@ pub(super) struct View {
 }
 
 impl Filter {
-    /// For templates.
+    /// Returns the selected filter's value in URLs.
     pub(super) fn word(&self) -> &'static str {
         self.show.word()
     }

@@ -47,11 +47,11 @@ use filter::{Address, Filter, SavedFilters, Show, View};
 use order::Order;
 use row::{Context, Kind, Part, Urgency};
 
-/// Filters and orders apply to so many of the most urgent items.
+/// The number of most urgent items to which filters and orders apply.
 const ITEMS_MAX: usize = 5000;
-/// The page then shows the first ones.
+/// Maximum number of rows on the page. It shows the first ones.
 const ROWS_MAX: usize = 200;
-/// With fewer open items, no shard has stopped counting.
+/// The count at which a shard may stop counting open items. A lower total is exact.
 const COUNTED_MAX: u64 = 1000;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
@@ -95,7 +95,6 @@ struct InboxPage {
 }
 
 impl InboxPage {
-    /// Whether the present filter is a saved one.
     fn is_saved(&self) -> bool {
         self.saved.iter().any(|view| view.is_chosen)
     }
@@ -219,7 +218,7 @@ fn processes(items: &[InboxItem], filter: &Filter, known: &Names) -> BTreeMap<St
         .collect()
 }
 
-/// Such as “9 items wait for you. 2 are overdue, 3 are due today.”
+/// Summarizes the inbox, such as “9 items wait for you. 2 are overdue, 3 are due today.”
 fn summary(inbox: &Inbox, clock: &Clock) -> String {
     if inbox.open == 0 {
         return "Nothing waits for you.".to_owned();

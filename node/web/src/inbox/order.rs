@@ -16,7 +16,7 @@ pub(crate) enum Order {
     Due,
     Oldest,
     Newest,
-    /// By the amount that each row shows.
+    /// Sorted by the amount that each row shows.
     Largest,
     Name,
 }
@@ -24,7 +24,7 @@ pub(crate) enum Order {
 impl Order {
     pub(super) const ALL: [Self; 5] = [Self::Due, Self::Oldest, Self::Newest, Self::Largest, Self::Name];
 
-    /// In addresses.
+    /// Returns this order's value in URLs.
     pub(super) fn word(self) -> &'static str {
         match self {
             Self::Due => "",

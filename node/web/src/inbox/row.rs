@@ -109,13 +109,13 @@ pub(super) struct Row {
     pub(super) headline: Option<HeadlineHtml>,
     /// Whether a gateway holds the call. The name of its run only repeats the call then.
     pub(super) is_held: bool,
-    /// With its process.
+    /// The step's title, with its process.
     pub(super) step: String,
     /// Why an agent or a check gave the step to people.
     pub(super) reason: Option<String>,
     /// What approving does, if it makes no action. It takes the place of the numbers.
     pub(super) allows: Option<String>,
-    /// Such as “Paid before”.
+    /// A short warning about a limit, such as “Paid before”.
     pub(super) limit_mark: Option<&'static str>,
     pub(super) numbers: Vec<Number>,
     pub(super) requester: Option<String>,

@@ -16,7 +16,7 @@ use crate::Web;
 use crate::error::PageError;
 use crate::visitor::Visitor;
 
-/// In `examples/`.
+/// The name of the sample process in `examples/`.
 const PROCESS: &str = "order-check";
 
 /// A request id for the sample. Only `quorate dev` offers it, while it has the process, and not to auditors.

@@ -12,7 +12,7 @@ use crate::lists::{Versions, person_named};
 use crate::next_item::name;
 use crate::visitor::Visitor;
 
-/// So many of the most urgent items are searched.
+/// Maximum number of items that are searched, starting with the most urgent.
 const ITEMS_MAX: usize = 1000;
 
 pub(super) async fn find(web: &Web, visitor: &Visitor, query: &InboxQuery) -> Result<Inbox, PageError> {

@@ -83,7 +83,7 @@ pub(super) struct Target {
 struct Page {
     frame: Frame,
     process: String,
-    /// One for each version with another text.
+    /// The instruction, once for each version with another text.
     asked: BTreeSet<String>,
     columns: Vec<String>,
     rows: Vec<Row>,
@@ -91,7 +91,7 @@ struct Page {
     has_calls: bool,
     sums: Vec<(String, String)>,
     left_out: Vec<Row>,
-    /// Items beyond [`ROWS_MAX`].
+    /// The number of items beyond [`ROWS_MAX`].
     more: usize,
     request: String,
     /// The result of the form that was just sent.
@@ -108,7 +108,7 @@ pub(super) async fn show(
     Ok(visible_html(&page(&web, &visitor, &target).await?))
 }
 
-/// `None` for an item that is no open approval of the step.
+/// The row of an item, or `None` if the item is no open approval of the step.
 type Found = Result<Option<Row>, PageError>;
 
 async fn read_rows(

@@ -22,9 +22,9 @@ use crate::item::take::Standing;
 use crate::time::Clock;
 use crate::visitor::Visitor;
 
-/// In characters.
+/// Maximum length of a cell, in characters.
 const CELL_MAX: usize = 2000;
-/// Of what one item allows: its calls and arguments, and their JSON.
+/// Maximum number of rows for what one item allows: its calls and their arguments.
 const CALL_ROWS_MAX: usize = 40;
 pub(super) const CALL_BYTES_MAX: u64 = 64 << 10;
 /// The inputs that the table shows of a call that a gateway holds.
@@ -36,10 +36,10 @@ pub(super) struct Row {
     pub(super) name: String,
     pub(super) is_test: bool,
     pub(super) asked: String,
-    /// Texts by their column.
+    /// The text of each cell, with its column.
     pub(super) cells: Vec<(String, String)>,
     pub(super) allows: Option<CallList>,
-    /// Of the amounts in its run data.
+    /// The sums of the amounts in the run data.
     pub(super) data_sums: Sums,
     needed_because: Vec<String>,
     /// Why it needs its own page.
@@ -47,12 +47,12 @@ pub(super) struct Row {
 }
 
 impl Row {
-    /// For templates.
+    /// Returns the text of this column, or an empty string.
     pub(super) fn cell(&self, column: &str) -> &str {
         self.cells.iter().find(|(label, _)| label == column).map_or("", |(_, text)| text)
     }
 
-    /// `None` if the item is no open approval of this step. Call [`Self::add_actions`] next.
+    /// Reads an item's row, or `None` if it is no open approval of this step. Call [`Self::add_actions`] next.
     pub(super) async fn read(
         web: &Web,
         visitor: &Visitor,

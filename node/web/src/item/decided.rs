@@ -17,7 +17,7 @@ use crate::frame::{Frame, Section};
 use crate::visible::visible_html;
 use crate::visitor::Visitor;
 
-/// What has closed an item without deciding it, since its actions have changed.
+/// The decision that closes an item without deciding it, since its actions have changed.
 pub(crate) const CORRECTED: &str = "corrected";
 const LEFT_OUT: &str = "left_out";
 
@@ -32,7 +32,7 @@ pub(crate) struct AfterDecision {
 pub(crate) struct Done {
     pub(crate) act: String,
     pub(crate) name: String,
-    /// Empty if it is not known.
+    /// What happened after the decision. Empty if that is not known.
     pub(crate) then: String,
 }
 
@@ -40,7 +40,7 @@ pub(crate) struct Done {
 pub(crate) struct Closed(ClosedItem);
 
 impl Closed {
-    /// `None` if it is open, or there is no such item.
+    /// Reads a closed work item. Returns `None` if it is open, or there is no such item.
     pub(crate) async fn read(web: &Web, caller: &Caller, item: &str) -> Result<Option<Self>, PageError> {
         web.api.closed_item(caller, item).await?.map(|closed| read_view(&closed).map(Self)).transpose()
     }
@@ -123,7 +123,7 @@ impl Web {
 struct Decided {
     frame: Frame,
     run: String,
-    /// “You” or the person.
+    /// Who decided: “You” or the person's name.
     who: String,
     act: &'static str,
     /// The name of the run.
@@ -131,14 +131,13 @@ struct Decided {
     step: String,
     when: String,
     then: String,
-    /// The note of the decision.
     note: String,
-    /// What the person wrote who came too late.
+    /// The note of a person who came too late to decide.
     unused_note: Option<String>,
     next: Option<String>,
     is_amended: bool,
     successor: Option<String>,
-    /// Those that the item showed.
+    /// The actions that the work item showed.
     actions: Option<CallList>,
 }
 

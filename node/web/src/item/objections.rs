@@ -7,7 +7,7 @@ use sha2::{Digest, Sha256};
 use super::take::Standing;
 
 pub(crate) struct Objection {
-    /// Such as “Mira has asked to stop this run.”
+    /// The objection's heading, such as “Mira has asked to stop this run.”
     pub(crate) heading: String,
     pub(crate) text: String,
     /// A form sends it back, to find out whether another one has arrived since.

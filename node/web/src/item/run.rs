@@ -33,7 +33,6 @@ pub(crate) struct Run {
 /// An open work item.
 pub(crate) struct Item {
     pub(crate) view: WorkItem,
-    /// Position of its step.
     pub(crate) step: StepIndex,
 }
 

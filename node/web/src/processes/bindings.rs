@@ -22,7 +22,7 @@ use crate::visitor::Visitor;
 
 /// The names of the form's fields begin with this.
 const FIELD: &str = "role.";
-/// After a change, so many of the newest versions are searched for the former group.
+/// The number of newest versions that are searched for the former group after a change.
 const VERSIONS_MAX: usize = 50;
 
 /// The fields of `roles.html`.
@@ -100,7 +100,7 @@ struct OpenWork {
     from: String,
     to: String,
     count: usize,
-    /// The page that reassigns them.
+    /// The URL of the page that reassigns the work items.
     address: String,
 }
 

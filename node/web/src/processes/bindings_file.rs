@@ -23,7 +23,7 @@ use crate::visitor::Visitor;
 #[expect(clippy::struct_excessive_bools, reason = "independent parts of the page")]
 struct BindingsPage {
     frame: Frame,
-    /// `None` if there is only a draft.
+    /// The header of the process's pages, or `None` if there is only a draft.
     head: Option<Head>,
     name: String,
     title: String,
@@ -34,7 +34,7 @@ struct BindingsPage {
     /// The hash of a draft that is not published yet.
     draft: Option<String>,
     with_draft: bool,
-    /// Then only the page of the draft publishes it.
+    /// Whether the draft has its own bindings. Then only the page of the draft publishes it.
     has_draft_bindings: bool,
     /// What somebody else has saved meanwhile.
     theirs: Option<String>,

@@ -43,7 +43,7 @@ struct Catalogue {
     items: Vec<Item>,
     /// The address of the next page.
     next: Option<String>,
-    /// For operators: imported and not published yet.
+    /// The drafts that are imported and not yet published, shown to operators.
     drafts: Vec<DraftItem>,
     /// Drafts that others have handed over, each with its author and its address in the editor.
     suggestions: Vec<(Suggestion, String, String)>,

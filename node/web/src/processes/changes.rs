@@ -10,7 +10,7 @@ use quorate_proto::titles::NO_TITLES;
 use super::steps::{due, fields, questions, server_does, ways};
 use super::words::{evidence, span, title, who};
 
-/// A longer text is cut off.
+/// Maximum length of a quoted text. A longer one is cut off.
 const QUOTE_CHARS_MAX: usize = 300;
 
 /// One difference, such as “**Approve:** due in 2 days. Before: 5 days.”
@@ -19,7 +19,7 @@ pub(super) struct Change {
     /// Title of the step.
     pub(super) about: String,
     pub(super) now: String,
-    /// Empty if it is new.
+    /// The earlier value. Empty if the part is new.
     pub(super) before: String,
 }
 

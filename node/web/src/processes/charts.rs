@@ -28,7 +28,7 @@ pub(super) struct Bar {
     pub(super) final_height: u64,
 }
 
-/// Only those that have bars.
+/// Builds the charts of the figures, omitting those without bars.
 pub(super) fn charts(figures: &ProcessFigures) -> Vec<Chart> {
     let parse = |day: &str| Date::strptime("%Y-%m-%d", day).ok();
     let Some(last) = parse(&figures.to) else { return Vec::new() };
@@ -78,7 +78,7 @@ fn round_up(value: u64) -> u64 {
     value.max(1).div_ceil(step).saturating_mul(step)
 }
 
-/// The same in the largest unit that fits.
+/// Rounds a duration up in the largest unit that fits.
 fn round_up_time(ms: u64) -> u64 {
     let unit = [86_400_000, 3_600_000, 60_000, 1000].into_iter().find(|unit| ms >= *unit).unwrap_or(1);
     round_up(ms.div_ceil(unit)).saturating_mul(unit)

@@ -44,7 +44,7 @@ struct DraftPage {
     maps: Maps,
     writes: WritingTools,
     actions: Vec<String>,
-    /// In its bindings.
+    /// Whether the draft's bindings have issues.
     has_issues: bool,
     has_triggers: bool,
     /// Why it was not published.

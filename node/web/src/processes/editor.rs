@@ -33,7 +33,7 @@ use crate::form::{Posted, people_list};
 use crate::frame::{Frame, Section, html};
 use crate::visitor::Visitor;
 
-/// Of the form: the largest process, its rules and all moves, with room for percent-encoding.
+/// Maximum size of the form: the largest process, its rules and all moves, with room for percent-encoding.
 pub(super) const FORM_BYTES_MAX: usize = 5 << 20;
 const TITLE: &str = "Write a process";
 
@@ -48,7 +48,7 @@ struct ExamplesPage {
 #[template(path = "editor.html")]
 struct Editor {
     frame: Frame,
-    /// Such as `example/order-check`. The script keeps changed text in the browser under this name.
+    /// Where the text came from, such as `example/order-check`. The script keeps changed text in the browser under this name.
     origin: String,
     /// Whether the text is still that of its origin.
     is_fresh: bool,
@@ -69,10 +69,10 @@ struct Editor {
     /// The name of the process, if the text is valid.
     name: Option<String>,
     maps: Option<Maps>,
-    /// `None` also if the visitor may not read the rules.
+    /// The tools that write. Also `None` if the visitor may not read the rules.
     writes: Option<WritingTools>,
     panel: Option<Panel>,
-    /// Safe HTML. Only the first page has it, because browsers store the later ones.
+    /// The list of people to pick from, as safe HTML. Only the first page has it, because browsers store the later ones.
     people: String,
 }
 

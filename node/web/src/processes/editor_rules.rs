@@ -20,9 +20,9 @@ use crate::visitor::Visitor;
 
 #[derive(Clone, Default)]
 pub(super) struct Rules {
-    /// If it is blank, the process keeps its bindings.
+    /// The bindings as typed. If the text is blank, the process keeps its bindings.
     pub(super) text: String,
-    /// The process that they come from. Empty for an example.
+    /// The process that the rules come from. Empty for an example.
     pub(super) original: String,
     /// The number of the original's bindings when the editor was opened.
     pub(super) seen_number: Option<u64>,
@@ -83,7 +83,7 @@ impl Rules {
         }
     }
 
-    /// For the draft of the process `name`.
+    /// Returns the bindings to import with the draft of the process `name`.
     pub(super) async fn to_import(
         &self,
         web: &Web,

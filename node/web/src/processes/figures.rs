@@ -127,7 +127,7 @@ async fn show(
     }))
 }
 
-/// Without a version, the page shows all. Its form then sends an empty field, which is no number.
+/// Parses the page's query. To show all versions, its form sends an empty `version`, which is no number.
 fn page_query(uri: &Uri) -> Result<FiguresQuery, PageError> {
     let pairs: Vec<_> = uri.query().unwrap_or_default().split('&').filter(|pair| *pair != "version=").collect();
     let filled = format!("/?{}", pairs.join("&")).parse().unwrap_or_else(|_| uri.clone());
@@ -194,7 +194,6 @@ struct RunsPage {
     scope: String,
     period: Option<String>,
     runs: Vec<RunRow>,
-    /// The address of the next page.
     next: Option<String>,
 }
 

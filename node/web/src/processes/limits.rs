@@ -13,7 +13,7 @@ use crate::Web;
 use crate::error::PageError;
 use crate::visitor::Visitor;
 
-/// For `process_limits.html`.
+/// The data of the template `process_limits.html`.
 #[derive(Default)]
 pub(super) struct Limits {
     pub(super) used: ActionLimits,

@@ -6,13 +6,12 @@ use std::time::Duration;
 use quorate_model::line_ends;
 use similar::{ChangeTag, TextDiff};
 
-/// Further lines are not shown.
 const LINES_MAX: usize = 3000;
-/// Longer files are shown only around their issues.
+/// Maximum number of lines of a file that is shown whole. Longer ones are shown only around their issues.
 const WHOLE_FILE_LINES_MAX: usize = 500;
-/// Equal lines that are shown around a difference or an issue.
+/// The number of equal lines that are shown around a difference or an issue.
 const AROUND: usize = 3;
-/// After this time, the difference may be longer than necessary.
+/// Time limit for computing a diff. After it, the diff may be longer than necessary.
 const TIMEOUT: Duration = Duration::from_millis(200);
 
 /// A line for `lines.html`.
@@ -75,7 +74,7 @@ fn equal(count: usize) -> Line {
 /// An issue of an imported file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Issue {
-    /// `None`: the issue belongs to no single line.
+    /// The line number, or `None` if the issue belongs to no single line.
     pub(super) line: Option<usize>,
     pub(super) text: String,
 }
@@ -88,7 +87,6 @@ pub(super) fn issue(text: &str) -> Issue {
     Issue { line, text: own.map_or(text, |(_, rest)| rest).to_owned() }
 }
 
-/// The lines of a file, each with its issues.
 pub(super) fn with_issues(file: &str, issues: &[Issue]) -> Vec<Line> {
     let mut by_line: BTreeMap<usize, Vec<(usize, String)>> = BTreeMap::new();
     for (number, issue) in issues.iter().enumerate() {

@@ -112,7 +112,7 @@ impl Head {
         }
     }
 
-    /// For a page that has not read the bindings.
+    /// Builds the header for a page that has not read the bindings.
     async fn read(web: &Web, row: &VersionRow, visitor: &Visitor, tab: &'static str) -> Result<Self, PageError> {
         let access = web.api.bindings(&visitor.caller.org, &row.process.name).await?.rules.access;
         Ok(Self::new(row, &access, visitor, tab))
@@ -156,7 +156,7 @@ impl Maps {
     }
 }
 
-/// For `writing_tools.html`.
+/// Returns the data of the template `writing_tools.html`.
 fn writing_tools(process: &Process, rules: &Controls, visitor: &Visitor) -> WritingTools {
     WritingTools::of(process, rules, &Titled(&visitor.clock, &rules.titles))
 }

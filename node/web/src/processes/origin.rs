@@ -17,7 +17,7 @@ pub(super) const SUGGESTION: &str = "suggestion/";
 pub(super) struct Origin {
     example: Option<String>,
     process: Option<String>,
-    /// Of `process`. Default: the latest one.
+    /// The version of `process`. The default is the latest.
     version: Option<u32>,
     draft: Option<String>,
     /// The process of a draft that the person `by` has handed over.
@@ -26,14 +26,14 @@ pub(super) struct Origin {
 }
 
 pub(super) struct Opened {
-    /// Such as `example/order-check`.
+    /// The origin's name, such as `example/order-check`.
     pub(super) name: String,
     pub(super) text: String,
     pub(super) rules: Rules,
 }
 
 impl Origin {
-    /// `None` if the address names no origin.
+    /// Loads the example, process or draft that the URL names. `None` if it names none.
     pub(super) async fn open(self, web: &Web, visitor: &Visitor) -> Result<Option<Opened>, PageError> {
         let org = &visitor.caller.org;
         let missing = || PageError::not_found("There is no example, process or draft with this name.");

@@ -19,13 +19,13 @@ use crate::time::{Clock, Moment};
 use crate::visitor::Visitor;
 
 pub(super) struct Played {
-    /// As JSON. Moves that do not fit the text stay until the next move, since the author may still be typing.
+    /// The moves as JSON. Those that do not fit the text stay until the next move, since the author may still be typing.
     pub(super) moves: String,
     pub(super) marks: Option<RunMarks>,
     pub(super) panel: Panel,
 }
 
-/// For `rehearsal.html`.
+/// The data of the template `rehearsal.html`.
 pub(super) struct Panel {
     pub(super) history: Vec<(Moment, String)>,
     pub(super) outcome: Option<String>,
@@ -38,12 +38,12 @@ pub(super) struct Panel {
 }
 
 pub(super) struct TurnForm {
-    /// Empty for the start.
+    /// The step's id. Empty for the start of the run.
     pub(super) step: String,
     pub(super) title: String,
     pub(super) who: String,
     pub(super) who_class: String,
-    /// Safe HTML.
+    /// The step's instructions, as safe HTML.
     pub(super) instructions: String,
     /// What an approval allows, or a step would make.
     pub(super) actions: Option<String>,
@@ -52,7 +52,7 @@ pub(super) struct TurnForm {
     pub(super) fields: Vec<Field>,
     pub(super) choices: Vec<ChoiceField>,
     pub(super) texts: Vec<TextField>,
-    /// Values and labels.
+    /// The value and label of each button.
     pub(super) buttons: Vec<(&'static str, &'static str)>,
 }
 
@@ -65,7 +65,7 @@ pub(super) struct TextField {
 pub(super) struct ChoiceField {
     pub(super) name: &'static str,
     pub(super) label: &'static str,
-    /// Values and labels.
+    /// The value and label of each option.
     pub(super) options: Vec<(String, String)>,
     pub(super) chosen: usize,
 }

@@ -187,7 +187,7 @@ fn condition(process: &Process, sent: &Posted, clock: &Clock) -> Result<Conditio
     Ok(Condition(vec![Comparison { path: field.path, relation, value }]))
 }
 
-/// With a name for its kind.
+/// Builds a schedule from the form, and returns it with a name for its kind.
 fn schedule(process: &Process, sent: &Posted, clock: &Clock) -> Result<(&'static str, Schedule), String> {
     let time: jiff::civil::Time =
         sent.one("time").unwrap_or_default().trim().parse().map_err(|_| "Enter a time, such as 06:00.")?;

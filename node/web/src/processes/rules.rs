@@ -28,7 +28,7 @@ use crate::frame::{Frame, Section, html};
 use crate::lists::person_named;
 use crate::visitor::Visitor;
 
-/// Values and their texts.
+/// The options of a form control, as values and labels.
 type Choices = Vec<(String, String)>;
 
 /// The lines of a list in which names are looked up.
@@ -65,7 +65,7 @@ struct Page {
     /// The inputs that can take the scheduled time.
     timed: Choices,
     zone: String,
-    /// Safe HTML.
+    /// The list of people to pick from, as safe HTML.
     people: String,
     form: Posted,
     issues: Vec<String>,
@@ -83,17 +83,17 @@ struct Preview {
 }
 
 impl Page {
-    /// For templates.
+    /// Returns what the form has in this field, or an empty string.
     fn typed(&self, name: &str) -> &str {
         self.form.one(name).unwrap_or_default()
     }
 
-    /// For templates.
+    /// Whether this value is selected in the form's field.
     fn has(&self, name: &str, value: &str) -> bool {
         self.form.all(name).iter().any(|chosen| chosen == value)
     }
 
-    /// For templates.
+    /// Whether the form excludes the approvers of `other` from deciding `step`.
     fn excludes(&self, step: &str, other: &str) -> bool {
         self.has(&format!("approvers_of.{step}"), other)
     }
@@ -158,7 +158,7 @@ impl Page {
     }
 }
 
-/// Not each month has a later day than the 28th.
+/// Returns the days on which a schedule can run. Those of a month end at the 28th, since not each month has more.
 fn days() -> Choices {
     let names = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
     let weekly = names.map(|day| (format!("week {}", day[..3].to_uppercase()), format!("Every {day}")));

@@ -13,7 +13,7 @@ use crate::Web;
 use crate::error::PageError;
 use crate::visitor::Visitor;
 
-/// For `schedules.html`.
+/// The data of the template `schedules.html`.
 #[derive(Default)]
 pub(super) struct Schedules {
     pub(super) items: Vec<ScheduleStatus>,

@@ -29,9 +29,9 @@ use crate::visitor::Visitor;
 
 #[derive(Deserialize)]
 pub(super) struct Options {
-    /// An older version.
+    /// The older version to show.
     version: Option<u32>,
-    /// Set after the publication.
+    /// The version that was just published.
     published: Option<u32>,
 }
 
@@ -42,7 +42,7 @@ struct ProcessPage {
     process: Head,
     latest: u32,
     maps: Maps,
-    /// For those who may read the bindings.
+    /// The tools that write, shown to those who may read the bindings.
     writes: Option<WritingTools>,
     steps: Vec<StepText>,
     limits: Limits,
@@ -50,15 +50,15 @@ struct ProcessPage {
     pauses: Vec<String>,
     blocked: Option<BlockReason>,
     roles: Vec<(String, String)>,
-    /// `None`: the operators.
+    /// The group that gets escalations. `None` means the operators.
     escalations: Option<String>,
     has_agents: bool,
     has_named_agents: bool,
     systems: Vec<String>,
     profiles: Vec<&'static str>,
-    /// Safe HTML.
+    /// The process's body, as safe HTML.
     body: String,
-    /// For operators, at the latest version.
+    /// The management controls, shown to operators at the latest version.
     manage: Option<Manage>,
 }
 

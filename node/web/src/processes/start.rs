@@ -52,7 +52,7 @@ struct Start {
     keeper: String,
     /// Whether the page shows a form that was sent.
     is_sent: bool,
-    /// Safe HTML.
+    /// The list of people to pick from, as safe HTML.
     people: String,
     /// The version for which the form was sent, if it is retired now.
     replaced: Option<u32>,

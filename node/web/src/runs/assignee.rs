@@ -13,9 +13,9 @@ use crate::visitor::Visitor;
 pub(super) struct Controls {
     pub(super) person: String,
     pub(super) group: String,
-    /// Safe HTML.
+    /// The lists of people and groups to pick from, as safe HTML.
     pub(super) lists: String,
-    /// Of the whole form.
+    /// The issues of the whole form.
     pub(super) issues: Vec<String>,
 }
 

@@ -49,7 +49,7 @@ struct DeputiesPage {
 }
 
 struct Row {
-    /// Address or identity id.
+    /// The person's address or identity id.
     person: String,
     name: String,
     deputy: Who,
@@ -134,7 +134,7 @@ async fn set(
     }
 }
 
-/// Returns the warnings. Work moves at once, so an unknown deputy counts only when the form is sent again.
+/// Saves a deputy, and returns the warnings. Work moves at once, so an unknown deputy counts only when the form is sent again.
 async fn save(web: &Web, visitor: &Visitor, form: &mut Posted) -> Result<Vec<String>, PageError> {
     let deputy = assignee::read(form)?;
     let (since, until) = (day(form, "first", &visitor.clock, false)?, day(form, "last", &visitor.clock, true)?);

@@ -40,7 +40,7 @@ pub(super) fn routes() -> Router<Arc<Web>> {
 struct ListPage {
     frame: Frame,
     groups: Vec<Group>,
-    /// Such as “3 steps”.
+    /// The number of escalated steps, such as “3 steps”.
     total: String,
     has_more: bool,
     done: Done,
@@ -51,7 +51,7 @@ struct ListPage {
 struct GroupPage {
     frame: Frame,
     group: Group,
-    /// Such as “3 steps”.
+    /// The number of steps in the group, such as “3 steps”.
     steps: String,
     /// Ids and names of the oldest runs.
     runs: Vec<(String, String)>,
@@ -61,7 +61,7 @@ struct GroupPage {
 
 struct Group {
     found: EscalationGroup,
-    /// Process and step.
+    /// The names of the process and the step.
     title: String,
     since: Moment,
 }

@@ -148,7 +148,7 @@ fn data_cells(view: &RunView, versions: &Versions, names: &Names, clock: &Clock)
     cells
 }
 
-/// Only those that the run has.
+/// Returns the export's follow-up cells, such as comments, but only those that the run has.
 async fn follow_up_cells(
     web: &Web,
     visitor: &Visitor,
@@ -195,7 +195,7 @@ fn field_cells(prefix: &str, values: &Object, declared: Option<&Fields>) -> Vec<
 /// A table that gets a column for each new field.
 #[derive(Default)]
 struct Sheet {
-    /// Those after the first ones, in the order in which they came.
+    /// The columns after the fixed ones, in the order of their first appearance.
     columns: Vec<String>,
     /// Each line, with the number of `columns` at its time.
     lines: Vec<(String, usize)>,

@@ -17,7 +17,7 @@ use crate::lists::{PROCESSES_MAX, person_named, with_query};
 use crate::time::Clock;
 use crate::visitor::Visitor;
 
-/// So many versions are read for their outcomes and inputs: those of the chosen process, or the latest of each.
+/// Maximum number of versions read for their outcomes and inputs: those of the chosen process, or the latest of each.
 const VERSIONS_MAX: usize = 100;
 
 /// The words that the processes of an organization use.
@@ -26,7 +26,7 @@ pub(crate) struct Vocabulary {
     pub(super) outcomes: BTreeSet<String>,
     /// What stands before the value in the name of a run, such as “Invoice ”.
     prefixes: BTreeSet<String>,
-    /// By the name of the process.
+    /// The titles of each process, by its name.
     titles: BTreeMap<String, Titles>,
     /// The outcomes by their folded titles.
     titled_outcomes: BTreeMap<String, String>,
@@ -97,7 +97,7 @@ impl Vocabulary {
         }
     }
 
-    /// Another reading of a text that no input has: the name of a process, or a name such as “Invoice 17”.
+    /// Reinterprets a search text that no input has: as the name of a process, or as a run's name such as “Invoice 17”.
     pub(super) fn second_reading(&self, typed: &RunQuery) -> Option<RunQuery> {
         let text = typed.q.as_deref()?.trim();
         if typed.process.as_deref().is_none_or(str::is_empty)
@@ -113,7 +113,7 @@ impl Vocabulary {
     }
 }
 
-/// Another reading of a form that has found nothing: its person, or else its text, is the name of a colleague.
+/// Reinterprets a search that found nothing: its person, or else its text, as the name of a colleague.
 pub(super) async fn as_person(web: &Web, visitor: &Visitor, typed: &RunQuery) -> Option<RunQuery> {
     let mut query = typed.clone();
     let name = query.person.take().filter(|name| !name.is_empty()).or_else(|| query.q.take())?;

@@ -22,9 +22,9 @@ use crate::backend::Web;
 use crate::error::PageError;
 use crate::visitor::Visitor;
 
-/// Then the page asks again. Proxies close requests that take longer.
+/// Maximum duration of a long poll. Then the page asks again. Proxies close requests that take longer.
 const WAIT_MAX: Duration = Duration::from_secs(25);
-/// Agents come and go without a change of the run. This check reads no shard.
+/// The interval of the check for agents, which come and go without a change of the run. It reads no shard.
 const AGENT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A node knows only the agents that call it. Those of other nodes get this long to claim a step.
 const CLAIM_TIME: Span = Span(3000);
@@ -37,7 +37,7 @@ pub(super) fn routes() -> Router<Arc<Web>> {
 pub(super) struct Live {
     /// Answers when the page is out of date.
     pub(super) address: String,
-    /// Set if a step is ready, and no agent has asked for it lately.
+    /// The command that starts a worker, shown if a step is ready and no agent has asked for it lately.
     pub(super) worker_command: Option<String>,
 }
 

@@ -99,7 +99,7 @@ pub(super) struct Move {
     pub(super) endable: Option<(String, String)>,
 }
 
-/// Those who are late come first, and the server last.
+/// Lists who has to act next in a run. Those who are late come first, and the server last.
 pub(super) fn moves(run: &FoundRun, caller: &Caller, is_owner: bool, clock: &Clock) -> Vec<Move> {
     let mut open: Vec<_> = run.open.iter().collect();
     open.sort_by_key(|step| (!step.overdue, step.assigned_to.is_none(), step.kind.starts_with("wait")));

@@ -41,7 +41,7 @@ struct ReassignPage {
     to_name: String,
     reason: String,
     has_left: bool,
-    /// `None` until the visitor has named the new assignee.
+    /// The result of the reassignment, or `None` until the visitor has named the new assignee.
     outcome: Option<Outcome>,
     /// The person whose later work an operator can give away, too: address or identity id, and name.
     leaver: Option<(String, String)>,

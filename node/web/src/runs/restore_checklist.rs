@@ -9,14 +9,14 @@ use crate::visitor::Visitor;
 
 const UNDONE_MAX: usize = 200;
 
-/// For `restore_checklist.html`.
+/// The data of the template `restore_checklist.html`.
 pub(super) struct Checklist {
     pub(super) list: RestoreChecklist,
-    /// Only for the server's operators.
+    /// The changes that the restore undid, shown only to the server's operators.
     pub(super) undone: Option<Undone>,
 }
 
-/// Without the steps, which the table of runs has.
+/// The changes that a restore undid, without the steps, which the table of runs has.
 pub(super) struct Undone {
     pub(super) count: u64,
     pub(super) items: Vec<UndoneEntry>,

@@ -22,7 +22,7 @@ use crate::form::Posted;
 use crate::frame::{Frame, Section, html};
 use crate::visitor::Visitor;
 
-/// Of one run. Larger actions are only counted.
+/// Maximum size of one run's actions. Larger ones are only counted.
 const ACTION_BYTES_MAX: u64 = 32 << 10;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
@@ -35,7 +35,6 @@ struct RestoredPage {
     frame: Frame,
     checklist: Checklist,
     rows: Vec<Row>,
-    /// The cursor of the next page.
     next: Option<String>,
     asked: Asked,
     request: String,

@@ -53,7 +53,7 @@ pub(super) fn routes() -> Router<Arc<Web>> {
 struct Choice {
     /// Shows the changes before this revision.
     before: Option<u64>,
-    /// Shows all details.
+    /// If set, the page shows all details.
     print: Option<String>,
 }
 
@@ -205,7 +205,7 @@ async fn show(
     }))
 }
 
-/// `None` if the view masks a secret, since its hash would then match no decision.
+/// Returns the hash of the run data, or `None` if the view masks a secret, since the hash would then match no decision.
 fn data_hash(view: &RunView) -> Option<String> {
     (!view.data.json.to_string().contains(MASK)).then(|| quorate_statemachine::shard::data::snapshot(&view.data.json))
 }

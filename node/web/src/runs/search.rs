@@ -35,27 +35,25 @@ pub(super) fn routes() -> Router<Arc<Web>> {
 #[template(path = "runs.html")]
 struct RunsPage {
     frame: Frame,
-    /// As it was typed.
+    /// The search as it was typed.
     query: RunQuery,
     /// The first page lists the open runs. Nobody has chosen that state, so a search from there finds all runs.
     is_first_page: bool,
     /// The titles that the form suggests.
     processes: Vec<String>,
     outcomes: Vec<String>,
-    /// HTML.
+    /// The list of people to pick from, as HTML.
     people: String,
     /// The time zone of the form's days.
     zone: String,
-    /// Such as “61 runs”, on all pages.
+    /// The number of results on all pages, such as “61 runs”.
     total: Option<String>,
-    /// The address of this search.
     address: String,
     /// The address of the CSV file.
     export: String,
     /// The address of the runs on which this person has acted.
     mine: String,
     runs: Vec<Row>,
-    /// The address of the next page.
     next: Option<String>,
     /// What a text can find.
     limit: String,
@@ -64,7 +62,7 @@ struct RunsPage {
 }
 
 impl RunsPage {
-    /// For templates: whether the folded part of the form has a value.
+    /// Whether the folded part of the form has a value.
     fn has_more_filters(&self) -> bool {
         let RunQuery { process, version, outcome, after, before, refused_call, .. } = &self.query;
         let limits_text = !self.is_state("") && self.query.q.as_deref().is_some_and(|text| !text.is_empty());
@@ -73,7 +71,7 @@ impl RunsPage {
             || [process, version, outcome, after, before].into_iter().flatten().any(|text| !text.is_empty())
     }
 
-    /// For templates.
+    /// Whether the search filters by this state.
     fn is_state(&self, state: &str) -> bool {
         self.query.state.as_deref().filter(|_| !self.is_first_page).unwrap_or_default() == state
     }

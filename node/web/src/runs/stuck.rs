@@ -40,7 +40,7 @@ struct StuckPage {
 
 struct Cause {
     title: &'static str,
-    /// The repair that fits.
+    /// The advice on how to repair it.
     advice: String,
     is_escalated: bool,
     rows: Vec<Row>,

@@ -11,7 +11,7 @@ use crate::prose;
 use crate::story::{Entry, Reader};
 
 pub(super) struct Row {
-    /// Only the first row of each day has it.
+    /// The date, set only in the first row of each day.
     pub(super) day: String,
     pub(super) time: String,
     /// The latest entry of each step has an address.
@@ -19,7 +19,7 @@ pub(super) struct Row {
     pub(super) entry: Entry,
 }
 
-/// Latest first.
+/// Builds the rows of the timeline, latest first.
 pub(super) fn rows(reader: &Reader, story: &Story) -> Vec<Row> {
     let mut seen = BTreeSet::new();
     let mut last_day = String::new();

@@ -21,16 +21,15 @@ use crate::frame::{Frame, Section, html};
 use crate::time::{Clock, Moment};
 use crate::visitor::Visitor;
 
-/// Further items are only counted.
+/// Maximum number of items listed. Further ones are only counted.
 const ROWS_MAX: usize = 100;
-/// One page reads no more pages of work items.
+/// Maximum number of pages of work items that are read for one page.
 const PAGES_MAX: usize = 20;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new().route("/work", get(show))
 }
 
-/// A path with the parameters of a query.
 pub(crate) fn address(path: &str, query: &WorkQuery) -> String {
     let parameters = query.parameters().into_iter();
     let parameters =
@@ -81,11 +80,11 @@ struct WorkList {
     person: String,
     group: String,
     process: String,
-    /// Safe HTML.
+    /// The lists of people and groups to pick from, as safe HTML.
     lists: String,
     /// The parts of the search that only links set.
     narrowed: Vec<(&'static str, String)>,
-    /// `None` until somebody is named.
+    /// The work that was found, or `None` until somebody is named.
     found: Option<Found>,
     /// How many items were reassigned just now.
     reassigned: Option<usize>,
@@ -99,7 +98,7 @@ struct Found {
     rows: Vec<Row>,
     /// The address that reassigns all. `None` if the visitor may not.
     reassign: Option<String>,
-    /// The same for naming a deputy of the person.
+    /// The URL for naming a deputy of the person. `None` if the visitor may not.
     deputy: Option<String>,
     /// The groups of the person, with the addresses of their work.
     groups: Vec<(String, String)>,

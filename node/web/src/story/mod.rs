@@ -18,7 +18,7 @@ use crate::time::{Clock, Moment};
 use values::Evidence;
 pub(crate) use values::{Datum, size};
 
-/// A person who decides must not take a claim of an agent for a fact.
+/// The label of an agent's text. A person who decides must not take a claim of an agent for a fact.
 const BY_AGENT: &str = "in the agent’s words";
 
 /// The labels of the lines that the page of a decision folds away. It shows the actions in a section of their own.
@@ -28,7 +28,7 @@ const FOLDED: [&str; 7] =
 /// Shows the story and the data of one run.
 pub(crate) struct Reader<'a> {
     pub(crate) view: &'a RunView,
-    /// `None` if this node does not know it yet.
+    /// The run's process, or `None` if this node does not know it yet.
     pub(crate) process: Option<&'a Process>,
     pub(crate) clock: &'a Clock,
     pub(crate) files: &'a FileInfos,
@@ -42,7 +42,7 @@ pub(crate) struct Reader<'a> {
 #[template(path = "entry.html")]
 pub(crate) struct Entry {
     pub(crate) at: Moment,
-    /// On the line of a timeline: `agent`, `server`, `back`, or nothing for a person.
+    /// The entry's marker on the timeline: `agent`, `server`, `back`, or nothing for a person.
     pub(crate) mark: &'static str,
     step: Option<String>,
     act: String,
@@ -53,9 +53,9 @@ pub(crate) struct Entry {
     bookkeeping: Vec<(String, String)>,
 }
 
-/// Labels come before texts.
+/// A block of a timeline entry. In each variant, the label comes before the text.
 enum Block {
-    /// Safe HTML.
+    /// A report, as safe HTML.
     Report(String, String),
     Note(String, String),
     /// Short facts, side by side.
@@ -68,7 +68,6 @@ enum Block {
     Check(Verdict),
 }
 
-/// The ids of the files in a story.
 pub(crate) fn cited_files(story: &Story) -> BTreeSet<String> {
     let files = story.entries.iter().flat_map(story::Entry::evidence).filter(|item| item.is_file());
     files.map(|item| item.reference.clone()).collect()
@@ -79,7 +78,7 @@ impl Reader<'_> {
         Timestamp::parse(time).map(|at| self.clock.exact(at))
     }
 
-    /// For somebody who decides: with a short time, and with what only explains the workings of the run folded away.
+    /// Renders an entry for somebody who decides: with a short time, and with the run's bookkeeping folded away.
     pub(crate) fn brief(&self, told: &story::Entry) -> Entry {
         let mut entry = self.entry(told);
         entry.bookkeeping.push(("Time".to_owned(), entry.at.text.clone()));

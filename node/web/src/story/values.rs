@@ -13,10 +13,9 @@ use quorate_proto::FileInfo;
 use super::Reader;
 use crate::table::table;
 
-/// These inputs of a held call repeat its action, or only serve the gateway.
+/// The inputs of a held call that repeat its action, or only serve the gateway.
 const CALL_INPUTS: [&str; 8] = ["call", "tool", "arguments", "destination", "digest", "position", "session", "replica"];
 
-/// A name and its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Datum {
     pub(crate) label: String,
@@ -24,12 +23,12 @@ pub(crate) struct Datum {
     pub(crate) help: String,
     /// A list of objects as safe HTML.
     pub(crate) table: Option<String>,
-    /// For an input file. `text` is its name.
+    /// The link to the file, if the value is an input file. `text` is then its name.
     pub(crate) file: Option<FileLink>,
 }
 
 impl Datum {
-    /// For templates.
+    /// Whether the value needs the full width: a table or a PDF.
     pub(crate) fn is_wide(&self) -> bool {
         self.table.is_some() || self.file.as_ref().is_some_and(|file| file.is_pdf)
     }
@@ -48,7 +47,7 @@ pub(crate) struct FileLink {
 pub(super) struct Evidence {
     pub(super) reference: String,
     pub(super) name: String,
-    /// Such as “182 KB”, of a file.
+    /// The size of a file, such as “182 KB”.
     pub(super) size: String,
     pub(super) sha256: Option<String>,
     pub(super) address: Option<String>,

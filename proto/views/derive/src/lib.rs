@@ -20,11 +20,11 @@ pub fn derive_view(input: proc_macro::TokenStream) -> proc_macro::TokenStream {
 struct Shape {
     /// Binds each field to a variable.
     pattern: TokenStream,
-    /// Writes those variables to `object`.
+    /// The code that writes the pattern's variables to `object`.
     write: TokenStream,
     /// Builds the value from `object`.
     read: TokenStream,
-    /// Does the same, and never fails.
+    /// The code that reads the fields, and never fails.
     read_lenient: TokenStream,
     /// Whether `name` is one of the fields.
     has_field: TokenStream,
@@ -185,7 +185,7 @@ fn tagged_enum(input: &DeriveInput, data: &DataEnum, tag: &str, is_lenient: bool
         impl #impl_generics #ident #type_generics #where_clause {
             /// The tags of all known variants.
             pub const TAGS: &'static [&'static str] = &[#(#names),*];
-            /// Its tag in JSON, or an empty text for an unknown one.
+            /// Returns the variant's tag in JSON, or an empty text for an unknown one.
             pub fn tag(&self) -> &'static str { match self { #(Self::#variants { .. } => #names,)* _ => "" } }
         }
     })
@@ -212,7 +212,7 @@ fn string_enum(enum_ident: &Ident, data: &DataEnum) -> Result<TokenStream> {
     }
     Ok(quote! {
         impl #enum_ident {
-            /// Its name in JSON.
+            /// Returns the variant's name in JSON.
             pub fn as_str(&self) -> &#lifetime str { match self { #(#writes)* } }
             /// The variant with this name in JSON.
             pub fn parse(name: &str) -> Option<Self> { match name { #(#reads)* _ => #unknown } }

@@ -130,7 +130,7 @@ fn put(store: &mut dyn Store, org: &str, process: &str, row: &BindingsRow) -> Re
     Ok(())
 }
 
-/// Also of a retired process.
+/// Returns the latest version, even of a retired process.
 fn latest(store: &dyn Read, org: &str, process: &str) -> Result<Option<VersionRow>, Fatal> {
     read::version(store, org, process, read::head(store, org, process)?.unwrap_or_default().latest)
 }

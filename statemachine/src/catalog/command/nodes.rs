@@ -144,7 +144,6 @@ fn remove_checked(
     })
 }
 
-/// Adds a node with the next number.
 fn add(store: &mut dyn Store, nodes: &[(u64, NodeRow)], new: &Node) -> CommandResult {
     // New numbers follow those of the initial nodes, so these must be there first.
     let (last, _) = nodes.last().ok_or_else(nodes_unknown)?;

@@ -69,7 +69,7 @@ fn index_sign_in(
     Ok(true)
 }
 
-/// Returns the number of people.
+/// Builds the index of an organization's people, and returns their number.
 fn build_index(store: &mut dyn Store, org: &str) -> Result<u32, Fatal> {
     let mut count = 0_u32;
     for (id, person) in read::people(store, org)? {

@@ -30,7 +30,7 @@ pub(crate) enum Processes {
 }
 
 impl<'a> Sight<'a> {
-    /// `None` if the caller reads all runs.
+    /// Returns what limits this caller's view of runs, or `None` if the caller reads all runs.
     fn of_reader(store: &dyn Read, caller: &'a Caller) -> Result<Option<Self>, Fatal> {
         let mut hidden = limited(store, &caller.org)?;
         hidden.retain(|process, access| rights::read_all(caller, process, access).is_err());
@@ -54,19 +54,19 @@ impl<'a> Sight<'a> {
         }
     }
 
-    /// For a run that is in the list of an address or a key's name, which may have passed to somebody else.
+    /// Whether the caller may see a run that is listed under an address or a key's name, which may have passed to somebody else.
     pub(crate) fn shows_run(&self, store: &dyn Read, run: RunId) -> Result<bool, Fatal> {
         let head = super::lists::list::listed_head(store, run)?;
         Ok(self.shows(&head.process) || right(store, self.caller, &head, &of_run(store, &head)?)?.is_ok())
     }
 
-    /// Those of [`processes_in`] that the list shows.
+    /// Returns the processes of [`processes_in`] that the list shows.
     pub(crate) fn shown_in(&self, store: &dyn Read, index: &Writer) -> Result<Vec<String>, Fatal> {
         Ok(processes_in(store, index)?.into_iter().filter(|process| self.shows(process)).collect())
     }
 }
 
-/// `false` if there is no such run.
+/// Whether the caller may read the run. `false` if there is no such run.
 pub fn may_read(store: &dyn Read, caller: &Caller, run: RunId) -> Result<bool, Fatal> {
     Ok(readable_head(store, caller, run)?.is_some())
 }

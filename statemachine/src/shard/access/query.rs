@@ -16,7 +16,7 @@ use crate::shard::storage::ranges::file_uses;
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
-/// Of the runs that cite a file, a shard looks at this many.
+/// Maximum number of the runs citing a file that a shard looks at.
 const USES_MAX: usize = 100;
 
 enum Rule<'a> {
@@ -29,7 +29,7 @@ enum Rule<'a> {
     /// The answer omits the runs that the reader may not read.
     Runs(&'a [RunId], fn(String, Vec<RunId>) -> Query),
     Actions(&'a [ActionsOf], u64),
-    /// Only for those who read all runs of the process. Others get this answer.
+    /// The query is only for those who read all runs of the process. Others get this answer.
     Figures(&'a FigureScope, QueryAnswer),
 }
 
@@ -189,7 +189,7 @@ pub(crate) fn file_rights(store: &dyn Read, reader: &Caller, files: &[FileId]) -
     Ok(found)
 }
 
-/// `None` if no run of this shard cites the file.
+/// Whether the caller may read a run that cites the file. `None` if no run of this shard cites it.
 fn reads_a_use(store: &dyn Read, reader: &Caller, file: FileId) -> Result<Option<bool>, Fatal> {
     let uses = store.scan(file_uses(file), false, USES_MAX)?;
     for (key, _) in &uses {

@@ -48,12 +48,12 @@ pub fn rules_changed(store: &mut dyn Store, org: &str, process: &str, old: &Acce
     Ok(())
 }
 
-/// Empty if the organization has no such run.
+/// Returns a run's participants. Empty if the organization has no such run.
 pub fn of_run(store: &dyn Read, org: &str, run: RunId) -> Result<Participants, Fatal> {
     read::head(store, org, run)?.map_or(Ok(Participants::new()), |head| of(store, &head))
 }
 
-/// Without the address of the requester, which may pass to a new employee. The requester's id is among them.
+/// Returns a run's participants with the requester's id, but without her address, which may pass to a new employee.
 pub(crate) fn present(store: &dyn Read, head: &Head) -> Result<Participants, Fatal> {
     let mut participants = of(store, head)?;
     if let Some(address @ Assigned::Person(_)) = &head.initiator

@@ -31,7 +31,7 @@ use crate::shard::tools::conceal::ACTION_BYTES_MAX;
 use crate::shard::tools::event;
 use crate::store::Fatal;
 
-/// In one run.
+/// Maximum number of amendments in one run.
 const AMENDMENTS_MAX: usize = 100;
 
 /// The open work item of an approval that shows actions.
@@ -75,7 +75,7 @@ impl Amendable {
         Ok(false)
     }
 
-    /// As for a call, both the present rule and the one that the work item has shown must allow it.
+    /// Returns the pointers that may be corrected. As for a call, both the current rule and the one that the item showed must allow it.
     pub(super) fn correctable(&self, facts: Facts<'_>, action: &Action) -> Vec<String> {
         let by = |rules| {
             let rule = self.rule_of_tier(facts, rules, action).filter(|rule| !rule.correctable.is_empty())?;

@@ -31,7 +31,7 @@ pub(crate) fn is_possible(change: &Change, step: StepIndex, number: u32) -> Resu
         && Calls::in_change(change, step)?.rows.iter().all(|row| !row.details.is_unsettled))
 }
 
-/// It must be the first event of the change. `person` is her identity id, and `question` is the one that has stopped the action.
+/// Records that `person` made an action by hand after `question` stopped it. This must be the first event of the change.
 pub(crate) fn record(
     change: &mut Change,
     step: StepIndex,

@@ -108,7 +108,7 @@ pub(super) fn required_tools<'a>(rules: &'a ToolRules, made_in: &str) -> Vec<&'a
     required.map(|bound| bound.tool).collect()
 }
 
-/// For a step that has just completed: records the actions that it has fixed, and the tools of those that it has not made.
+/// Records the actions that a just completed step has fixed, and the tools of those that it has not made.
 pub(crate) fn record(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
     let facts = Facts::of(change);
     let (rules, plan) = (rules::tools(change.store, &change.head.org, &change.head.process)?, Plan::of(facts)?);

@@ -20,13 +20,13 @@ use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 const DEFINITIONS_MAX: usize = 100;
-/// The timeline has the later ones.
+/// Maximum number of refusals that are kept here. The timeline has the later ones.
 const REFUSALS_MAX: usize = 3;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Context {
-    /// By tool.
+    /// The journal position of each tool's definition, by tool.
     definitions: BTreeMap<String, Pointer>,
     /// Each is the place of a [`ToolEvent::Explained`].
     refusals: Vec<Pointer>,
@@ -72,7 +72,7 @@ impl Context {
         Ok(Some(definition))
     }
 
-    /// By tool, as of the head's revision.
+    /// Returns the definition of each tool, as of the head's revision.
     pub(super) fn definitions(&self, facts: Facts<'_>) -> Result<Object, Fatal> {
         let mut all = Object::new();
         for (tool, _) in self.definitions.iter().filter(|(_, place)| place.revision <= facts.head.revision) {
@@ -92,7 +92,7 @@ impl Context {
         self.refusals.iter().map(read).collect()
     }
 
-    /// As of the head's revision.
+    /// Returns the run's amendments, as of the head's revision.
     pub(super) fn recorded_amendments(&self, facts: Facts<'_>) -> Result<Vec<RecordedAmendment>, Fatal> {
         let read = |(approval, place): &(u32, Pointer)| {
             let ToolEvent::Amended(amendment) = event_at(facts.journal, *place)? else { return Err(lost()) };

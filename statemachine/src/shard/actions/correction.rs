@@ -7,7 +7,7 @@ use quorate_proto::condition::{at, at_mut};
 
 use super::secrets;
 
-/// Pointers without `*`. Nobody corrects a value that she cannot see.
+/// Returns the correctable pointers, without `*` and without secrets: nobody corrects a value that she cannot see.
 pub(super) fn pointers(rule: &ActionRule, definition: Option<&Object>, arguments: &Value) -> Vec<String> {
     let secrets = secrets::pointers(Some(rule), definition, arguments);
     let is_secret =
@@ -30,7 +30,7 @@ pub fn with_typed(arguments: &Value, pointer: &str, typed: &str) -> Result<Value
     Ok(corrected)
 }
 
-/// The same for one of their [`pointers`], if the rule can read the result. The node has checked it against the tool's schema.
+/// Puts a typed value at one of the [`pointers`], if the rule can read the result. The node has checked it against the tool's schema.
 pub(super) fn corrected(rule: &ActionRule, arguments: &Value, pointer: &str, typed: &str) -> Result<Value, String> {
     let corrected = with_typed(arguments, pointer, typed)?;
     for amount in rule.amounts() {

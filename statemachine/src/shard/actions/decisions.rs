@@ -39,7 +39,7 @@ impl Amendment {
         }
     }
 
-    /// For the audit log. The run's record has the values.
+    /// Summarizes the amendment for the audit log. Only the run's record has the values.
     pub(crate) fn summary(&self) -> String {
         match &self.correction {
             Some(Correction { action, tool, pointer, .. }) => {
@@ -77,20 +77,20 @@ pub(crate) fn correctors(
 pub(super) struct Round {
     pub(super) amendments: Vec<Value>,
     pub(super) left_out: BTreeSet<u32>,
-    /// By action and pointer.
+    /// The corrected values, by action and pointer.
     corrected: BTreeMap<u32, BTreeMap<String, Corrected>>,
 }
 
 #[derive(Clone)]
 struct Corrected {
-    /// The agent's value.
+    /// The value that the agent proposed.
     from: Value,
     /// The last person who has changed it.
     by: String,
 }
 
 impl Round {
-    /// Up to this revision.
+    /// Reads the decisions of the current round, up to the revision `until`.
     pub(super) fn of(facts: Facts<'_>, plan: &Plan, context: &Context, until: u64) -> Result<Self, Fatal> {
         let completions = plan.fixed(facts).into_iter().filter_map(|(step, _)| facts.head.steps[step].current);
         let since = completions.map(|completion| completion.at.revision).min().unwrap_or(u64::MAX);

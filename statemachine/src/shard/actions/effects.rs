@@ -97,7 +97,7 @@ fn fixed_before(facts: Facts<'_>, end: Completion) -> Result<Vec<u32>, Fatal> {
     Ok(all)
 }
 
-/// Oldest first.
+/// Returns a step's completions, oldest first.
 fn completions(step: &StepHead) -> impl Iterator<Item = Completion> {
     step.history.iter().chain(&step.current).copied()
 }

@@ -18,9 +18,9 @@ use crate::shard::run::gates::Facts;
 use crate::shard::storage::read;
 use crate::store::Fatal;
 
-/// In all decisions of a claim. Further actions have only their number and their tool.
+/// Maximum size of the arguments in all decisions of a claim. Further actions have only their number and their tool.
 const ARGUMENTS_BYTES_MAX: u64 = 96 * 1024;
-/// The latest ones.
+/// Maximum number of amendments that a claim shows. It gets the latest ones.
 const AMENDMENTS_MAX: usize = 20;
 
 /// `extensions.tools.actions` of a claim. `None` if neither the rules nor the run have actions.
@@ -70,13 +70,12 @@ struct Teller<'a> {
     facts: Facts<'a>,
     rules: &'a ToolRules,
     context: &'a Context,
-    /// Of the claimed step.
     position: u32,
     bytes_left: u64,
 }
 
 impl Teller<'_> {
-    /// Those that are still current.
+    /// Returns the rejections that are still current.
     fn rejections(&mut self) -> Result<Vec<ActionDecision>, Fatal> {
         let Facts { head, journal, .. } = self.facts;
         let plan = Plan::of(self.facts)?;

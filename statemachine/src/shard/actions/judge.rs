@@ -38,7 +38,7 @@ pub(crate) struct Judgement {
 #[derive(Default)]
 struct Calls {
     queued: Vec<Value>,
-    /// Those that the step began before a rework, and that are in no list now. They still count for a sum.
+    /// The calls that the step began before a rework, and that are in no list now. They still count for a sum.
     earlier: Vec<Value>,
 }
 

@@ -32,7 +32,7 @@ pub(crate) fn undo_corrections(facts: Facts<'_>, action: u32, arguments: &mut Va
     (number != action).then(|| Ok(Action::of(facts, number)?.copy)).transpose()
 }
 
-/// For each replaced action: the one that has taken its place, if a call of that counts.
+/// Maps each replaced action to the one that took its place, if a call of that one counts.
 pub(super) fn called_successors(facts: Facts<'_>) -> Result<BTreeMap<u32, u32>, Fatal> {
     let mut last = BTreeMap::new();
     for recorded in Context::of(facts)?.recorded_amendments(facts)?.iter().rev() {

@@ -20,10 +20,10 @@ use crate::store::Fatal;
 const DEPTH_MAX: usize = 32;
 const NAME_BYTES_MAX: usize = 200;
 
-/// For each id: its names, and when each was recorded.
+/// The names of each id, and when each name was recorded.
 type Directory = BTreeMap<String, BTreeMap<String, Timestamp>>;
 
-/// Reads each source once.
+/// Looks up readable names for argument values, and reads each source once.
 pub(super) struct Names {
     /// Later answers do not change what a work item shows.
     until: u64,
@@ -35,7 +35,7 @@ impl Names {
         Self { until: revision, known: BTreeMap::new() }
     }
 
-    /// By pointer.
+    /// Returns the readable names of a call's arguments, by pointer.
     pub(super) fn of_call(&mut self, facts: Facts<'_>, rule: &ActionRule, arguments: &Value) -> Result<Object, Fatal> {
         let mut found = Object::new();
         for (pattern, source) in rule.show.iter().filter_map(|(pattern, show)| Some((pattern, show.name.as_ref()?))) {

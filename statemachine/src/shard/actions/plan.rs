@@ -19,7 +19,7 @@ use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::Key;
 use crate::store::Fatal;
 
-/// Of the arguments of all proposals in a run, also those that were withdrawn or repeated.
+/// Maximum size of the arguments of all proposals in a run, including those that were withdrawn or repeated.
 pub(crate) const BYTES_MAX: u64 = 4 << 20;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,11 +27,11 @@ pub struct Plan {
     /// The number of the last new action.
     pub(crate) last: u32,
     pub(crate) bytes: u64,
-    /// By the position of the proposing step.
+    /// The lists of actions, by the position of the proposing step.
     pub(crate) lists: BTreeMap<u32, List>,
-    /// By the number of a work item: the position of its step, and the place of its [`Shown`].
+    /// The position of each work item's step and the place of its [`Shown`], by the item's number.
     pub(crate) shown: BTreeMap<u32, (u32, Pointer)>,
-    /// By the position of the making step.
+    /// The progress of making actions, by the position of the making step.
     pub(crate) progress: BTreeMap<u32, Progress>,
     /// Only [`subjects`](crate::shard::questions::released::subjects) uses this and the next field.
     pub(crate) questions: BTreeMap<String, u64>,
@@ -54,7 +54,7 @@ pub(crate) struct Progress {
     pub(crate) basis: [u8; 16],
     /// The approvals that the queue needs.
     pub(crate) needs: BTreeSet<String>,
-    /// So many actions at the start of the queue are finished.
+    /// The number of finished actions at the start of the queue.
     pub(crate) finished: usize,
 }
 

@@ -20,9 +20,9 @@ use crate::shard::tools::objection::Objection;
 use crate::shard::tools::{check, event};
 use crate::store::Fatal;
 
-/// In all drafts and fixed lists of a run.
+/// Maximum number of actions in all drafts and fixed lists of a run.
 const ACTIONS_MAX: usize = 1000;
-/// Views put the arguments into further objects, and must stay readable.
+/// Maximum nesting depth of arguments. Views put them into further objects, and must stay readable.
 const DEPTH_MAX: usize = 20;
 
 /// Returns the number of the action, or why the call is refused.
@@ -128,7 +128,7 @@ impl Proposal {
     }
 }
 
-/// `plan` lacks the draft.
+/// Explains why a proposal is too large, if it is. `plan` lacks the draft.
 fn too_large(facts: Facts<'_>, plan: &Plan, draft: &List, call: &ToolCall) -> Option<String> {
     if !call.hashed.is_empty() {
         return Some(format!("The arguments of an action have at most {} KiB. Shorten them.", ACTION_BYTES_MAX >> 10));

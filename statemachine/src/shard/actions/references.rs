@@ -13,9 +13,8 @@ use quorate_proto::tools::CallResult;
 use crate::store::Fatal;
 
 const DEPTH_MAX: usize = 64;
-/// In one action.
 const REFERENCES_MAX: usize = 20;
-/// Of the text that a reference gives.
+/// Maximum length of the text that a reference resolves to.
 const TEXT_BYTES_MAX: usize = 2048;
 
 /// The objects that are meant as references, valid or not.

@@ -12,10 +12,10 @@ use quorate_proto::condition::at;
 use quorate_proto::showing::ValueKind;
 use quorate_views::actions::Definition;
 
-/// Replaces a secret.
+/// The text that replaces a secret.
 pub const MASK: &str = "[secret]";
 
-/// So many schemas are read for one value, with their alternatives and references.
+/// Maximum number of schemas read for one value, with their alternatives and references.
 const SCHEMAS_MAX: usize = 128;
 
 /// The pointers to the secrets in these arguments. They have no `*`, and none leads into another one.
@@ -83,9 +83,9 @@ fn has_mark(schema: &Value) -> bool {
 
 struct Search<'a> {
     root: &'a Value,
-    /// By `show`.
+    /// The pointers that `show` declares.
     declared: BTreeSet<String>,
-    /// Amounts and their currencies.
+    /// The pointers of amounts and their currencies.
     money: BTreeSet<String>,
     found: Vec<String>,
 }

@@ -20,7 +20,7 @@ pub(super) struct Judged<'a> {
 }
 
 impl Judged<'_> {
-    /// For a check of `require`.
+    /// Describes a failed check of `require`.
     pub(super) fn violation(&self) -> Violation {
         let text = format!("{}, but the rule requires that it {}.", self.fact(), self.predicate());
         let name = self.check.pointer.rsplit('/').find(|part| *part != "*").unwrap_or_default().replace('_', " ");
@@ -30,7 +30,7 @@ impl Judged<'_> {
         Violation { text, for_people, details }
     }
 
-    /// For a check of a tier.
+    /// Explains why a check of a tier demands the approval.
     pub(super) fn reason(&self) -> String {
         let (fact, rule) = (self.fact(), self.predicate());
         match self.finding.holds {
@@ -56,7 +56,7 @@ impl Judged<'_> {
         }
     }
 
-    /// Such as "The sum of /amount in shop/refund is €120.00".
+    /// States the value that was found, such as "The sum of /amount in shop/refund is €120.00".
     fn fact(&self) -> String {
         let (tool, pointer) = (self.tool, &self.check.pointer);
         let Finding { value, count, money, doubt, .. } = self.finding;
@@ -72,7 +72,7 @@ impl Judged<'_> {
         }
     }
 
-    /// Such as "is at most €100.00".
+    /// States the check's condition, such as "is at most €100.00".
     fn predicate(&self) -> String {
         let Self { check, operand, finding, .. } = self;
         let shown = match (&finding.bound, by_currency(&check.operand), operand) {

@@ -27,10 +27,10 @@ use crate::shard::storage::read;
 use crate::shard::tools::{Calls, event};
 use crate::store::Fatal;
 
-/// Of what the text of a work item gets.
+/// Maximum length of what is appended to the text of a work item.
 const TEXT_BYTES_MAX: usize = 8 * 1024;
 
-/// For a work item that has just opened. Returns whether the plan has changed.
+/// Records what a work item shows when it opens. Returns whether the plan has changed.
 pub(super) fn record(change: &mut Change, plan: &mut Plan, approval: StepIndex, item: u32) -> Result<bool, Fatal> {
     let rules = rules::tools(change.store, &change.head.org, &change.head.process)?;
     let is_needless = rules.is_empty() && plan.last == 0 && plan.shown.is_empty();
@@ -43,7 +43,7 @@ pub(super) fn record(change: &mut Change, plan: &mut Plan, approval: StepIndex, 
     store(change, plan, approval, shown).map(|()| true)
 }
 
-/// The same for the work item of a question that the server asks.
+/// Records what the work item of a server's question shows. Returns whether the plan has changed.
 pub(super) fn record_question(
     change: &mut Change,
     plan: &mut Plan,
@@ -119,7 +119,7 @@ pub(super) fn of_question(
     Ok(Shown { item, actions, rules: shown, limits_tools: !rules.steps.is_empty(), text: None })
 }
 
-/// For an approval that has just been given, and whose work item had opened without a record. Its page has shown the present rules.
+/// Records what a just given approval showed, if its work item had opened without a record. Its page showed the current rules.
 pub(super) fn record_late(change: &mut Change, plan: &mut Plan, approval: StepIndex, item: u32) -> Result<bool, Fatal> {
     let rules = rules::tools(change.store, &change.head.org, &change.head.process)?;
     if rules.is_empty() || read::feature_level(change.store)? < FeatureLevels::ACTIONS {
@@ -200,7 +200,7 @@ pub(super) struct BoundCall<'a> {
 }
 
 impl BoundCall<'_> {
-    /// Without those that the run lacks.
+    /// Returns the bound values, omitting those that the run lacks.
     pub(super) fn values(&self, facts: Facts<'_>) -> Result<Object, Fatal> {
         let mut values = Object::new();
         for (name, path) in &self.approved.values {
@@ -228,7 +228,7 @@ pub(super) fn unseen_tools<'a>(process: &Process, rules: &'a ToolRules, approval
     with_threshold.filter(|bound| bound.action.proposed_in.iter().any(is_later)).map(|bound| bound.tool).collect()
 }
 
-/// `None` if the actions do not fit. `earlier` are those that the shown ones could repeat. Bound values are run data, which each client shows.
+/// Lists the actions for an item's text, or `None` if they do not fit. They could repeat `earlier`. Clients show bound values as run data.
 fn text(
     facts: Facts<'_>,
     heading: &str,
@@ -279,7 +279,7 @@ fn text(
     Ok(Some(if text.is_empty() { text } else { format!("{heading}{}", escaped(&text)) }))
 }
 
-/// Such as ` (€4,800.00)`.
+/// Formats a call's amounts as a note, such as ` (€4,800.00)`.
 fn money_note(rule: &AmountRule, arguments: &Value) -> String {
     let text = |(currency, amount)| Money { currency, amount }.to_string();
     match rule.totals(&[arguments]) {
@@ -288,7 +288,7 @@ fn money_note(rule: &AmountRule, arguments: &Value) -> String {
     }
 }
 
-/// Such as ` once with {"amount":48}. The agent chooses note.`
+/// Describes a rule's limits, such as ` once with {"amount":48}. The agent chooses note.`
 fn limits(rule: &ToolRule, values: &Value) -> String {
     let count = match rule.calls {
         Some(1) => " once".to_owned(),

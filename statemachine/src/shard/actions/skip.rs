@@ -36,7 +36,7 @@ pub(crate) fn would_end_undone(change: &Change, step: StepIndex, action: u32) ->
     Ok(has_one_route && !queue.is_empty())
 }
 
-/// If the action has a call, the caller frees that.
+/// Marks an action as skipped. If it has a call, the caller must free that.
 pub(crate) fn mark(change: &mut Change, action: u32) -> Result<(), Fatal> {
     ActionRow { is_skipped: true, ..ActionRow::of(Facts::of(change), action)? }.store(change, action);
     Ok(())
@@ -50,7 +50,7 @@ pub(crate) fn record(change: &mut Change, step: StepIndex, action: u32, note: &s
     change.emit(tools::event(position(step)?, ToolEvent::Skipped { action, tool, note: note.to_owned() }))
 }
 
-/// For an action whose call has happened after all. If it was skipped, the sums of its step have left it out.
+/// Undoes the skip of an action whose call has happened after all. The sums of its step had left it out.
 pub(crate) fn unmark(change: &mut Change, action: u32) -> Result<(), Fatal> {
     let row = ActionRow::of(Facts::of(change), action)?;
     if !row.is_skipped || read::feature_level(change.store)? < FeatureLevels::EFFECTS {

@@ -63,7 +63,6 @@ impl State {
     }
 }
 
-/// The actions of a queue that are not finished.
 pub(super) fn unfinished(facts: Facts<'_>, queue: &[u32]) -> Result<Vec<u32>, Fatal> {
     let mut open = Vec::new();
     for number in queue {

@@ -8,7 +8,7 @@ use crate::shard::run::actors::{actor, names_of};
 use crate::shard::run::gates::Facts;
 use crate::store::Fatal;
 
-/// Empty unless the approval counts.
+/// Returns the actions that an approval showed. Empty unless the approval counts.
 pub(super) fn approved_actions(facts: Facts<'_>, plan: &Plan, approval: &str) -> Result<Vec<u32>, Fatal> {
     let Some(step) = facts.process.step_index(approval) else { return Ok(Vec::new()) };
     match plan.items_of(step).next() {

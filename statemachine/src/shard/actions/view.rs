@@ -38,7 +38,7 @@ use crate::shard::tools::conceal;
 use crate::shard::tools::masking::Secrets;
 use crate::store::{Fatal, Read};
 
-/// Of the result of each action. A run with only one action shows all that it has recorded, as for a deferred call.
+/// Maximum size of each action's result. A run with only one action shows all that it has recorded, as for a deferred call.
 pub const RESULT_BYTES_MAX: usize = 1024;
 
 /// Answers [`Query::Actions`](quorate_proto::Query::Actions).
@@ -88,10 +88,10 @@ struct View<'a> {
     /// The view ignores the proposer's definition of this tool.
     unconfirmed_tool: Option<String>,
     round: Round,
-    /// By action.
+    /// The takeovers, by action number.
     takeovers: BTreeMap<u32, Takeover>,
     names: Names,
-    /// `None` once the answer is too large.
+    /// The remaining size of the answer, or `None` once it is too large.
     bytes_left: Option<u64>,
     result_bytes_max: usize,
 }
@@ -170,7 +170,7 @@ impl<'a> View<'a> {
         fields
     }
 
-    /// Returns the number of actions, too.
+    /// Returns the number of the run's actions, and their view.
     fn of_run(&mut self) -> Result<(usize, Object), Fatal> {
         let mut listed = self.plan.fixed_for(self.facts, |_| true);
         let drafts = self.plan.lists.keys().filter_map(|position| self.plan.draft(self.facts.head, *position));
@@ -271,7 +271,7 @@ impl<'a> View<'a> {
         Ok(expiry::first_expired(self.facts, rule, &waivers, row, self.at)?.is_some())
     }
 
-    /// Also those that a person may have made by hand.
+    /// Returns the begun actions other than these, including those that a person may have made by hand.
     fn begun_besides(&self, numbers: &[u32]) -> Result<Vec<u32>, Fatal> {
         let known: BTreeSet<_> = numbers.iter().collect();
         let mut begun = Vec::new();
@@ -386,7 +386,7 @@ impl<'a> View<'a> {
         Ok(all)
     }
 
-    /// Of one approval, or of all. A draft counts as if it were submitted.
+    /// Returns why one approval, or each, is needed. A draft counts as if it were submitted.
     fn reasons(&self, approval: Option<&str>) -> Result<Vec<Value>, Fatal> {
         let nothing = Object::new();
         let mut drafts = self.plan.lists.keys().filter(|step| self.plan.draft(self.facts.head, **step).is_some());

@@ -22,9 +22,9 @@ use crate::store::Fatal;
 pub(super) struct Voiding {
     /// The approvals that have shown one of the actions, and count.
     pub(super) given: Vec<StepIndex>,
-    /// Those that are open, and follow none of the given ones.
+    /// The approvals that are open, and follow none of the given ones.
     pub(super) open: Vec<StepIndex>,
-    /// The given ones, and all steps after them.
+    /// The given approvals, and all steps after them.
     undone: BTreeSet<StepIndex>,
 }
 

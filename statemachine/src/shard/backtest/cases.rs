@@ -23,7 +23,7 @@ use crate::store::{Fatal, Read};
 
 /// A run gives its latest results, until they have this size.
 const RUN_BYTES_MAX: u64 = 1 << 20;
-/// Of one case.
+/// Maximum number of tool calls in one case.
 const CALLS_MAX: usize = 200;
 
 /// A claim, with what happened during it.
@@ -32,7 +32,7 @@ struct Try {
     claim: Claim,
     /// Calls that may write have their number.
     calls: Vec<(Option<u32>, Object)>,
-    /// By the number of the action, also those that were withdrawn.
+    /// The proposed calls by action number, including withdrawn ones.
     proposals: BTreeMap<u32, ToolCall>,
     /// The actions that belong to the result, in their order.
     fixed: Vec<u32>,

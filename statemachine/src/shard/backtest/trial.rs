@@ -39,7 +39,7 @@ pub struct Draft {
 }
 
 impl Draft {
-    /// `None` if the process has no such step for agents.
+    /// Prepares a draft for a trial of this step. `None` if the process has no such agent step.
     pub fn new(definition: Definition, controls: Controls, step: &str) -> Option<Self> {
         let process = &definition.process;
         let step = process.step_index(step).filter(|step| process.steps[*step].kind_name() == "agent")?;
@@ -69,7 +69,7 @@ pub enum Begun {
     Made,
     /// The agent gets the result of the call with this number. Numbers start at 1.
     Repeated(u32),
-    /// It would be stored as the action with this number.
+    /// The call would be stored as the action with this number.
     Proposed(u32),
     Refused(String),
 }
@@ -148,7 +148,7 @@ impl<'a> Trial<'a> {
         Ok(old)
     }
 
-    /// The same for two calls that a shard takes for one.
+    /// Returns a call's identity, which is equal for two calls that a shard treats as one.
     pub fn identity(&self, call: &ToolCall, may_write: bool) -> String {
         let rule = self.draft.controls.tools.rule(&self.change.process().steps[self.draft.step].id, &call.tool);
         conceal::identity((self.claim.run, self.claim.step), call, rule.filter(|_| may_write))
@@ -162,7 +162,7 @@ impl<'a> Trial<'a> {
         judge::only_reads(gates::Facts::of(&self.change), bound.action, call)
     }
 
-    /// If the call is made, it ends with `outcome`.
+    /// Begins a call in the trial. If the call is made, it ends with `outcome`.
     pub fn begin_call(&mut self, call: &ToolCall, in_try: Try, outcome: CallOutcome) -> Result<Begun, Fatal> {
         match check::permission(&self.change, &self.draft.controls.tools, &self.calls, call, Some(in_try))? {
             Permission::Make(mut row) => {
@@ -215,7 +215,7 @@ fn time_of(record: &Object) -> Option<Timestamp> {
     Timestamp::parse(record.get("at")?.as_str()?)
 }
 
-/// As far as gates and the rules of tools read it.
+/// Reads a step's record as far as gates and the rules of tools need it.
 fn read_record(record: &Object) -> Record {
     match record.get("decision").and_then(Value::as_str) {
         Some("approved") => Record::Approved { note: None },

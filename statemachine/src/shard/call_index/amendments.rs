@@ -10,7 +10,6 @@ use crate::shard::run::event::{Event, JournalRow};
 use crate::shard::run::gates::Facts;
 use crate::store::Fatal;
 
-/// `None` if the row has no amendment.
 pub(crate) fn of_row(facts: Facts<'_>, row: &JournalRow) -> Result<Option<Amendment>, Fatal> {
     let Some(amendment) = row.events.iter().find_map(Event::amendment) else { return Ok(None) };
     let mut amended = amendment.view();

@@ -26,7 +26,7 @@ use crate::store::Fatal;
 pub(super) struct Consents {
     /// The people who have approved the call, renewed that, or let it pass a limit. The requester is here after any of her answers.
     approvers: BTreeSet<String>,
-    /// `None` below feature level 7.
+    /// The approvals and answers that allowed the call. `None` below feature level 7.
     all: Option<Vec<Consent>>,
     is_by_requester: bool,
 }
@@ -44,7 +44,7 @@ enum Subject {
 }
 
 impl Consents {
-    /// For a call that begins now with this recorded rule.
+    /// Collects the consents of a call that begins now with this recorded rule.
     pub(super) fn of(change: &Change, step: u32, rule: Option<&RecordedRule>) -> Result<Self, Fatal> {
         let facts = Facts::of(change);
         let has_level = read::feature_level(change.store)? >= FeatureLevels::EFFECTS;
@@ -67,7 +67,7 @@ impl Consents {
         Ok(found)
     }
 
-    /// For a call of which nothing else is known.
+    /// Builds the consents of a call of which only the approvers are known.
     pub(super) fn of_approvers(change: &Change, approvers: BTreeSet<String>) -> Result<Self, Fatal> {
         let requester = four_eyes::requester(change.store, &change.head)?;
         let mut is_by_requester = false;

@@ -32,11 +32,11 @@ pub(super) struct NewEntry<'a> {
     pub(super) by: &'a str,
     pub(super) step: u32,
     pub(super) event: &'a ToolEvent,
-    /// `None` for a refused call.
+    /// The call's row, or `None` for a refused call.
     pub(super) call: Option<&'a CallRow>,
-    /// Only of a call that begins.
+    /// The consents, only for a call that begins.
     pub(super) consents: Consents,
-    /// From [`answer_of_requester`].
+    /// The result of [`answer_of_requester`].
     pub(super) answered: Option<Answered>,
     /// The words by which the call is found.
     pub(super) terms: BTreeSet<String>,
@@ -68,7 +68,7 @@ pub(super) fn call_number(event: &ToolEvent) -> Option<u32> {
 }
 
 impl NewEntry<'_> {
-    /// Also lists a call that begins or is refused. Returns `false` if the event is no entry.
+    /// Stores the entry, and lists a call that begins or is refused. Returns `false` if the event is no entry.
     pub(super) fn store(&self, change: &Change, writes: &mut WriteBatch) -> bool {
         let head = &change.head;
         let tool = match (self.call, self.event) {

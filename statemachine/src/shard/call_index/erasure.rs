@@ -17,7 +17,7 @@ use crate::store::{Fatal, Read, Store};
 
 /// The value of [`Key::ErasedRun`] if the entries lose their people. Otherwise it is empty.
 const ANONYMOUS: [u8; 1] = [1];
-/// Replaces each identity id.
+/// The text that replaces each identity id of an erased run.
 const PLACEHOLDER: &str = "erased";
 /// The fields with identity ids, in an entry, in its rule and in its consents.
 const IDENTITIES: [&str; 6] = [
@@ -29,7 +29,7 @@ const IDENTITIES: [&str; 6] = [
     CallConsent::BY,
 ];
 
-/// For a run that an operator erases: lets its entries outlast it.
+/// Keeps the call entries of a run that an operator erases.
 pub(crate) fn keep_entries(store: &mut dyn Store, head: &Head) -> Result<(), Fatal> {
     if store.scan(range(Tag::CallEntry.prefix().run(head.run), None), false, 1)?.is_empty() {
         return Ok(());
@@ -67,7 +67,7 @@ pub(crate) fn entry(store: &dyn Read, run: RunId, revision: u64) -> Result<Optio
     Ok(Some(fields))
 }
 
-/// For the row of an entry that is kept.
+/// Removes the people from a kept entry, if its run is anonymous.
 pub(super) fn remove_people(store: &mut dyn Store, run: RunId, revision: u64) -> Result<(), Fatal> {
     let key = Key::CallEntry { run, revision };
     if is_anonymous(store, run)?

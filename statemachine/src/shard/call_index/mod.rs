@@ -101,7 +101,7 @@ fn update_outcomes(store: &dyn Read, head: &Head, calls: &Calls, writes: &mut Wr
     Ok(())
 }
 
-/// For an entry of a deleted run. `is_logged` says whether the audit log has it.
+/// Deletes the index rows of an entry of a deleted run. `is_logged` says whether the audit log has it.
 pub(crate) fn delete_rows(
     store: &mut dyn Store,
     org: &str,

@@ -36,7 +36,7 @@ fn end_of(at: Timestamp) -> CallKey {
     CallKey { at, run: RunId(ShardedId { shard: u16::MAX, random: [u8::MAX; 10] }), revision: 0 }
 }
 
-/// At most `limit` calls after `after`, of the runs in `sight`.
+/// Returns at most `limit` calls after `after`, of the runs in `sight`.
 pub(crate) fn page(
     store: &dyn Read,
     org: &str,

@@ -19,7 +19,7 @@ use crate::store::{Fatal, Read};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListedCall {
     pub(super) at: Timestamp,
-    /// Those that never change.
+    /// The call's facets that never change.
     pub(super) facets: Vec<CallFacet>,
     pub(super) standing: Standing,
 }

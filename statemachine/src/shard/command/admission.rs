@@ -17,11 +17,11 @@ use crate::shard::storage::read;
 use crate::shard::tools::NewCall;
 use crate::store::Fatal;
 
-/// While a shard or a store does not answer, each pause is twice as long as the one before.
+/// The first pause of a step while a shard or a store does not answer. Each further one is twice as long.
 const FIRST_PAUSE: Span = Span(2000);
 const DOUBLINGS_MAX: u32 = 3;
 const DOUBLINGS_MAX_AT_LEVEL_5: u32 = 5;
-/// After an hour, the pause grows once more. The give-backs of a step then last for an outage of six days.
+/// The number of short pauses. After that hour the pause grows once more, so that a step's give-backs last for an outage of six days.
 const SHORT_PAUSES_MAX: u32 = 225;
 const LONG_PAUSE: Span = Span(55_000);
 

@@ -26,7 +26,7 @@ pub(super) fn execute(call: &Call, run: RunId, step: &str, key: u32) -> CommandR
     call.finish(change, reply)
 }
 
-/// The same, if the step has been ready since the revision `seen`. Otherwise, this may be a late copy of a claim that a leader has
+/// Claims a step only if it has been ready since the revision `seen`. Otherwise, this may be a late copy of a claim that a leader has
 /// refused without a log entry.
 pub(super) fn execute_if_ready(
     call: &Call,
@@ -79,7 +79,6 @@ pub(super) fn grant(call: &Call, change: &mut Change, step: StepIndex, key: u32)
     Ok(claim_of(change, step, key)?)
 }
 
-/// The claim of a step, for the reply.
 pub(super) fn claim_of(change: &Change, step: usize, key: u32) -> Result<Claim, Fatal> {
     let run = change.head.run;
     let claim = change.head.steps[step].claim.as_ref();

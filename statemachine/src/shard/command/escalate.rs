@@ -26,7 +26,7 @@ pub(super) fn execute(call: &Call, token: &Token, note: &str, may_have_members: 
     give_to_people(call, change, step, note, may_have_members)
 }
 
-/// The same without a token: for a ready step, or a claimed one whose lease has ended again and again (LEASE-REPEATED).
+/// Escalates for an operator, without a token: a ready step, or a claimed one whose lease keeps ending (LEASE-REPEATED).
 pub(super) fn execute_for_operator(call: &Call, (run, step): (RunId, &str), note: &str) -> CommandResult {
     let change = call.open(run)?;
     if !call.manages(&change.head)? {

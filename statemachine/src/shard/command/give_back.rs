@@ -39,7 +39,7 @@ pub(super) fn execute(call: &Call, token: &Token, note: Option<&str>, pause: Spa
     Ok((writes, reply))
 }
 
-/// The same without a token and without a pause. With `holder`, it ends only a claim of that identity.
+/// Ends a claim for an operator, without a token and without a pause. With `holder`, it ends only a claim of that identity.
 pub(super) fn execute_for_operator(
     call: &Call,
     (run, step): (RunId, &str),

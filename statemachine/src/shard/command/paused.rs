@@ -18,14 +18,13 @@ use crate::shard::tools::{self, Calls};
 use crate::shard::{actions, blocking, pauses};
 use crate::store::Fatal;
 
-/// A step's pause needs an end. If the writes are still paused then, the step is parked again.
+/// The length of a parked step's pause, which needs an end. If the writes are still paused then, the step is parked again.
 const PARKED_FOR: Span = Span(7 * 24 * 3_600_000);
 
-/// A pause that stops a call.
 pub(super) enum Stop {
     /// No agent may make the call.
     OfCall(PauseScope),
-    /// Another agent may.
+    /// The pause stops only this caller. Another agent may make the call.
     OfCaller(PauseScope),
 }
 
@@ -33,7 +32,7 @@ pub(super) fn of_call(call: &Call, change: &Change, tool: &str) -> Result<Option
     Ok(find(&pauses::get(call.store, &change.head.org)?, call, change, tool, None))
 }
 
-/// `None` also for an action that cannot begin anyway.
+/// Returns the pause that stops an action. Also `None` for an action that cannot begin anyway.
 pub(super) fn of_action(call: &Call, change: &Change, step: StepIndex, number: u32) -> Result<Option<Stop>, Fatal> {
     let pauses = pauses::get(call.store, &change.head.org)?;
     if pauses.scopes.is_empty() {

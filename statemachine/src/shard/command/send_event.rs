@@ -42,7 +42,7 @@ pub(super) fn execute(call: &Call, run: RunId, name: &str, data: Option<&Object>
     call.finish(change, Reply::EventSent { consumed_by })
 }
 
-/// The same for the run that the proposer has found by its key. The reply names the run, because the key may have another one when the
+/// Sends an event to the run that the proposer found by its key. The reply names the run, because the key may have another one when the
 /// call is repeated.
 pub(super) fn execute_by_key(call: &Call, run: Option<RunId>, name: &str, data: Option<&Object>) -> CommandResult {
     let run = run.ok_or_else(no_open_run)?;

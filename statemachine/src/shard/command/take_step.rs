@@ -20,7 +20,7 @@ use crate::shard::storage::definitions::Definitions;
 use crate::shard::timers::tick::fire_timers_of;
 use crate::store::{Fatal, Store};
 
-/// A listed step is no longer ready if a timer of its run was due, or a gate has changed.
+/// Maximum number of listed steps that a take tries. One is no longer ready if a timer of its run was due, or a gate has changed.
 const STEPS_TRIED_MAX: usize = 8;
 
 /// Continues an accepted write that takes a step. Stores `writes` first, so that it can take the step that they make ready. Returns
@@ -62,7 +62,7 @@ pub(crate) fn after(
     if submitted.is_some() { Ok((WriteBatch::default(), reply)) } else { Err(oldest::no_work().into()) }
 }
 
-/// Has all checks of `claim`.
+/// Claims the step at this place in the work list, with all checks of `claim`.
 fn claim_at(call: &Call, place: WorkKey, take: &Take, request: &str) -> Result<(WriteBatch, Taken), CommandError> {
     let mut change = call.open(place.run)?;
     let step = change.process().steps.get(place.position as usize);

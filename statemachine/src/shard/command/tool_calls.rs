@@ -25,7 +25,6 @@ use crate::store::Fatal;
 /// A run with this many changes records no more reads, refusals and repeats.
 pub(super) const REVISIONS_MAX: u64 = 10_000;
 
-/// A call that the holder asks for.
 pub(super) struct Asked {
     pub(super) call: ToolCall,
     pub(super) in_try: Option<Try>,

@@ -11,7 +11,7 @@ use crate::shard::storage::ranges::attached_range;
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Store};
 
-/// One entry deletes the rows of all attached files of a run. Further files count as uploads that no run cites.
+/// Maximum number of attached files of a run, since one entry deletes their rows. Further ones count as uploads that no run cites.
 const FILES_MAX: usize = 2000;
 
 pub(crate) fn attach(store: &dyn Read, run: RunId, files: &[FileId], writes: &mut WriteBatch) -> Result<(), Fatal> {
@@ -31,7 +31,7 @@ pub(crate) fn attach(store: &dyn Read, run: RunId, files: &[FileId], writes: &mu
     Ok(())
 }
 
-/// For the file of a comment, also beyond the limit.
+/// Attaches a comment's file to a run, even beyond the limit.
 pub(crate) fn attach_always(store: &dyn Read, run: RunId, file: FileId, writes: &mut WriteBatch) -> Result<(), Fatal> {
     if store.get(&Key::FileUse { file, run }.encode())?.is_none() {
         writes.put(&Key::FileUse { file, run }, Vec::new());

@@ -39,7 +39,7 @@ pub(crate) fn forget_files(store: &mut dyn Store, files: &[FileId], until: Times
     Ok(())
 }
 
-/// At most `limit` files after `after`, with the times of their uploads.
+/// Returns at most `limit` files after `after`, with the times of their uploads.
 pub fn uploads(store: &dyn Read, after: Option<FileId>, limit: usize) -> Result<Vec<(FileId, Timestamp)>, Fatal> {
     let decode = |(key, value): (Vec<u8>, Vec<u8>)| match Key::decode(&key) {
         Some(Key::File { file }) => Ok((file, codec::decode::<FileRow>(&value)?.at)),
@@ -48,7 +48,7 @@ pub fn uploads(store: &dyn Read, after: Option<FileId>, limit: usize) -> Result<
     store.scan(files_after(after), false, limit)?.into_iter().map(decode).collect()
 }
 
-/// At most `limit` deleted files after `after` whose bytes are still in the store of uploads, with the times of their deletion.
+/// Returns at most `limit` deleted files after `after` whose bytes are still in the store of uploads, with the times of their deletion.
 pub fn deleted_files(store: &dyn Read, after: Option<FileId>, limit: usize) -> Result<Vec<(FileId, Timestamp)>, Fatal> {
     let decode = |(key, value): (Vec<u8>, Vec<u8>)| match Key::decode(&key) {
         Some(Key::DeletedFile { file }) => Ok((file, codec::decode(&value)?)),

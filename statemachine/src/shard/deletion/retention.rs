@@ -36,7 +36,7 @@ use crate::store::{Fatal, Read, Store};
 
 /// One entry deletes about this many journal rows, so that it does not block the shard.
 pub const ROWS_PER_ENTRY: u64 = 500;
-/// A preview counts no more runs of one process.
+/// Maximum number of one process's runs that a preview counts.
 const COUNTED_RUNS_MAX: usize = 10_000;
 
 /// Hides runs that ended at least `ended_for` ago, except those with a legal hold or an unsettled call, and frees their request ids. Repeat it until
@@ -85,7 +85,7 @@ fn may_have_unsettled_call(store: &dyn Read, head: &Head) -> Result<bool, Fatal>
     Ok(!unsettled::keys(store, head)?.is_empty())
 }
 
-/// From now on, nobody finds the run.
+/// Removes a run from all lists and indexes, so that nobody finds it.
 fn hide(store: &mut dyn Store, at: Timestamp, head: &Head) -> Result<(), Fatal> {
     figures::delete_rows(store, head)?;
     crate::shard::webhooks::forget_run(store, at, head)?;
@@ -230,7 +230,7 @@ pub fn processes_with_ended_runs(store: &dyn Read) -> Result<Vec<(String, String
     }
 }
 
-/// At most `limit` runs of a process that ended at `until` or before, oldest first.
+/// Returns at most `limit` runs of a process that ended at `until` or before, oldest first.
 pub fn ended_runs(
     store: &dyn Read,
     (org, process): (&str, &str),
@@ -267,7 +267,7 @@ fn read_ended(key: &[u8]) -> Result<(String, String, Timestamp, RunId), Fatal> {
     }
 }
 
-/// At most `limit` runs that are being deleted.
+/// Returns at most `limit` runs that are being deleted.
 pub fn deleted_runs(store: &dyn Read, limit: usize) -> Result<Vec<(RunId, DeletedRun)>, Fatal> {
     let rows = store.scan(Tag::DeletedRun.all(), false, limit)?;
     let decode = |(key, value): (Vec<u8>, Vec<u8>)| match Key::decode(&key) {
@@ -301,7 +301,7 @@ pub fn traces(
     Ok((reserved, files))
 }
 
-/// Those of the files that a run of this shard cites.
+/// Returns those of these files that a run of this shard cites.
 pub fn files_in_use(store: &dyn Read, files: &[FileId]) -> Result<Vec<FileId>, Fatal> {
     let mut used = Vec::new();
     for file in files {

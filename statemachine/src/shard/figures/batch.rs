@@ -13,7 +13,7 @@ use crate::store::{Fatal, Read};
 
 /// A batch has at most this many changed runs, and as many new ones.
 pub const RUNS_MAX: usize = 256;
-/// Each of the two kinds ends with the run that brings it to this number of journal rows.
+/// The number of journal rows at which each of the two kinds of batch ends, after the run that reaches it.
 const ROWS_MAX: u64 = 5000;
 
 /// The next batch of an organization.

@@ -68,7 +68,6 @@ fn list_key(org: &str, place: RunsKey) -> Vec<u8> {
     Key::RunList { org: org.to_owned(), facet: Facet::All, place }.encode()
 }
 
-/// The runs that are newer than the cursor.
 fn newer_runs(org: &str, cursor: FigureCursor) -> Range<Vec<u8>> {
     let all = runs_range(org, &Facet::All, None);
     all.start..cursor.through.map_or(all.end, |place| list_key(org, place))
@@ -93,7 +92,7 @@ pub(super) fn mark(store: &dyn Read, head: &Head, writes: &mut WriteBatch) -> Re
     Ok(())
 }
 
-/// Such a run cannot be deleted yet: the figures would show it as open for ever.
+/// Whether the run is marked for counting. It cannot be deleted yet: the figures would show it as open forever.
 pub(super) fn is_marked(store: &dyn Read, head: &Head) -> Result<bool, Fatal> {
     Ok(store.get(&mark_key(&head.org, head.run).encode())?.is_some())
 }

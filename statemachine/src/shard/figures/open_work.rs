@@ -17,7 +17,7 @@ use crate::store::{Fatal, Read};
 /// A query reads this many active runs at most, and as many waiting ones.
 pub(super) const RUNS_MAX: usize = 1000;
 
-/// Of the versions from `oldest` to that of the scope. It reads the `limit` oldest runs of each state, because those are the first to
+/// Counts the open work of the versions from `oldest` to the scope's. It reads the `limit` oldest runs of each state: they are the first to
 /// become overdue.
 pub fn read(
     store: &dyn Read,

@@ -20,9 +20,9 @@ use crate::store::{Fatal, Read};
 
 /// One page looks at this many runs of each list at most.
 const RUNS_MAX: usize = 500;
-/// It ends with the run that brings it to this number of journal rows.
+/// The number of journal rows at which reading ends, after the run that reaches it.
 const ROWS_MAX: u64 = 5000;
-/// Comes after all runs that started at the same time.
+/// A run id that sorts after all runs that started at the same time.
 const LAST_RUN: RunId = RunId(ShardedId { shard: u16::MAX, random: [u8::MAX; 10] });
 
 /// The stored counters and the next batch. So the result is current unless more than one batch is uncounted.
@@ -30,7 +30,7 @@ pub fn counts(store: &dyn Read, definitions: &Definitions, scope: &FigureScope) 
     version_counts(store, scope, scope.version, &batch::next(store, definitions, &scope.org)?)
 }
 
-/// The same for the versions from `oldest` to that of the scope, with their open work.
+/// Returns the counts of the versions from `oldest` to that of the scope, with their open work.
 pub fn process_counts(
     store: &dyn Read,
     definitions: &Definitions,
@@ -79,7 +79,7 @@ fn add_day(counts: &mut FigureCounts, day: Timestamp, tally: Vec<(Counter, i64)>
     add_counts(&mut counts.total, tally);
 }
 
-/// At most `limit` runs after `after`, newest first, that match the filter.
+/// Returns at most `limit` runs after `after`, newest first, that match the filter.
 pub fn runs_page(
     store: &dyn Read,
     definitions: &Definitions,

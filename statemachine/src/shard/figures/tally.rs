@@ -205,7 +205,7 @@ impl Walk<'_> {
         }
     }
 
-    /// A blocked step is open.
+    /// Counts a blocked step as open.
     fn block(&mut self, step: u32, since: Timestamp) {
         if let Some(attempt) = self.attempts.get_mut(&step) {
             attempt.is_interrupted = true;

@@ -31,14 +31,14 @@ const TRIES_PER_PERIOD: u64 = 48;
 const PAUSE_MAX: Span = Span(3_600_000);
 
 pub(crate) enum CallAdmission {
-    /// With the identity ids of the people who have allowed it despite a limit or an announcement.
+    /// The call may begin. Has the identity ids of the people who allowed it despite a limit or an announcement.
     Begin(Vec<String>),
     /// The proposer has not seen these needs.
     Unprepared(Needs),
     Ask(Question),
-    /// Another cluster may have made it.
+    /// Another cluster may have made the call.
     Announced(ForeignCall),
-    /// Without a pause, the caller chooses one that grows.
+    /// The call must wait. Without a pause, the caller chooses one that grows.
     Wait(String, Option<Span>),
 }
 
@@ -59,7 +59,7 @@ struct Judge<'a> {
     allowed_by: Vec<String>,
     needs: Needs,
     causes: Vec<StopCause>,
-    /// For each cause that an approver has accepted as the first of two people: her names.
+    /// The names of the approver who accepted each cause as the first of two people.
     first_people: Vec<Vec<String>>,
     wait: Option<(String, Span)>,
 }
@@ -145,7 +145,7 @@ pub(crate) fn of(
     Ok(CallAdmission::Begin(judge.allowed_by))
 }
 
-/// `None` unless another cluster has announced this very call. A value of `once_for` alone stands for another call.
+/// Finds another cluster's announcement of this very call. A value of `once_for` alone stands for another call.
 fn foreign_call(causes: &[StopCause]) -> Option<ForeignCall> {
     let objects = |of_values: bool| {
         causes.iter().filter_map(move |cause| {
@@ -161,7 +161,7 @@ fn foreign_call(causes: &[StopCause]) -> Option<ForeignCall> {
 #[derive(Clone, Debug)]
 pub struct CallObjects {
     pub own: Announcement,
-    /// For its values of `once_for`.
+    /// The announcements for the call's values of `once_for`.
     pub values: Vec<Announcement>,
 }
 

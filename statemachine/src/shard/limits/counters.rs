@@ -22,7 +22,7 @@ use crate::store::{Fatal, Read, Store};
 
 /// One entry deletes at most this many uses whose period is over.
 const EXPIRED_MAX: usize = 256;
-/// Reservations delete them in passing. Without any, they wait this long for an entry of their own.
+/// How long expired uses wait for an entry that deletes them. Usually reservations delete them in passing.
 const SWEEP_AFTER: Span = Span(3_600_000);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -190,7 +190,6 @@ pub(super) fn any_use(store: &dyn Read, counter: &CounterId) -> Result<Option<(R
     Ok(first.map(|(_, row)| codec::decode::<UseRow>(&row)).transpose()?.map(|row| (row.run, row.at)))
 }
 
-/// Adds a use, or replaces it.
 pub(super) fn put(store: &mut dyn Store, id: &UseId, new: UseRow) -> Result<(), Fatal> {
     let mut counter = read::row::<CounterRow>(store, &counter_key(&id.counter))?.unwrap_or_default();
     if counter.uses == 0 {

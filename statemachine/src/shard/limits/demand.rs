@@ -30,7 +30,7 @@ pub(super) struct BoundLimit<'a> {
 
 /// What one call adds under one limit.
 pub(super) struct Demands {
-    /// One for each currency, and for each form of its values.
+    /// One demand for each currency, and for each form of the limit's values.
     pub(super) all: Vec<Demand>,
     /// Why the limit cannot judge the call. If only one of its currencies is the reason, the others still count.
     pub(super) doubt: Option<String>,
@@ -41,7 +41,7 @@ impl<'a> BoundLimit<'a> {
         rule.limits.iter().map(move |(name, limit)| Self { name, limit, rule })
     }
 
-    /// For a call that begins at `begun`.
+    /// Returns what a call that begins at `begun` needs of the limit's counters.
     pub(super) fn demands(self, facts: Facts<'_>, arguments: &Value, begun: Timestamp) -> Result<Demands, Fatal> {
         let level = read::feature_level(facts.store())?;
         let (forms, amounts) = match (self.forms(facts, arguments, level)?, self.amounts(arguments, level)) {
@@ -78,7 +78,7 @@ impl<'a> BoundLimit<'a> {
         Ok(Ok(if first == second || level < FeatureLevels::MONEY { vec![first] } else { vec![first, second] }))
     }
 
-    /// By the codes of [`Limit::at_most`].
+    /// Returns a call's amounts, by the currency codes of [`Limit::at_most`].
     fn amounts(self, arguments: &Value, level: u32) -> Result<ByCurrency, String> {
         let Self { limit, rule, .. } = self;
         if let Some(amount) = self.summed_money() {

@@ -33,7 +33,7 @@ pub(super) struct EarlierCalls<'a> {
     pub(super) rules: &'a ToolRules,
     /// Names of limits in `rules`.
     pub(super) limits: &'a BTreeSet<String>,
-    /// By the name of a limit: its counters can still have calls of this age.
+    /// The age up to which each limit's counters can still have calls, by the limit's name.
     pub(super) former_periods: &'a BTreeMap<String, Span>,
 }
 

@@ -33,7 +33,7 @@ use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
-/// Empty unless the work item is an open approval.
+/// Returns the probes of the limits that a work item's actions use. Empty unless it is an open approval.
 pub(super) fn of_item(
     store: &dyn Read,
     definitions: &Definitions,
@@ -110,13 +110,13 @@ pub struct Counted {
 #[derive(Clone, Copy)]
 struct Level<'a> {
     demand: &'a Demand,
-    /// With the earlier actions of the work item.
+    /// The amount used, including the earlier actions of the work item.
     used: Amount,
     total: Amount,
     first_action: u32,
 }
 
-/// For the probes of one work item, in the order of its actions.
+/// Returns the findings for the probes of one work item, in the order of its actions.
 pub fn findings(probes: &[&Probe], counted: &Counted) -> Vec<LimitFinding> {
     let mut levels = BTreeMap::<&CounterId, Level<'_>>::new();
     let mut warnings = Vec::new();
@@ -226,7 +226,7 @@ fn with_consequence(finding: LimitFinding, probe: &Probe, extent: Extent, earlie
     }
 }
 
-/// Before an approval: stores the findings that its person has seen, as far as she could answer their questions.
+/// Stores the findings that an approver has seen, as far as she could answer their questions. Call it before the approval.
 pub(crate) fn accept_seen(change: &mut Change, rules: &RunRules, item: u32, approver: &Caller) -> Result<(), Fatal> {
     let parse = |grant| if let Grant::Saw(text) = grant { Seen::parse(text) } else { None };
     let mut seen: Vec<_> = approver.grants().filter_map(parse).take(SEEN_MAX).collect();

@@ -27,7 +27,7 @@ use crate::shard::storage::read;
 use crate::shard::tools::{CallRow, view};
 use crate::store::{Fatal, Read, Store};
 
-/// In one answer.
+/// Maximum number of pending late uses in one answer.
 pub const PENDING_MAX: usize = 256;
 
 struct Counted<'a> {
@@ -51,7 +51,7 @@ pub(crate) fn learn(change: &mut Change, step: StepIndex, row: &mut CallRow, new
     count(change, step, &Counted { call: &call, identity: row.key(), at: row.details.at, is_approved })
 }
 
-/// Before a person completes a step herself. She may have made each of its open actions.
+/// Counts a step's open actions against the limits before a person completes it herself. She may have made each of them.
 pub(crate) fn count_open_actions(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
     for number in Plan::of(Facts::of(change))?.queue(Facts::of(change), step) {
         if !change.head.test && matches!(State::of_number(Facts::of(change), number)?, State::Open) {
@@ -61,7 +61,7 @@ pub(crate) fn count_open_actions(change: &mut Change, step: StepIndex) -> Result
     Ok(())
 }
 
-/// Its use is not that of a call by an agent. Otherwise a rework could make that call without asking the limit.
+/// Counts an action that was made by hand. Its use differs from that of an agent's call, or a rework could call without asking the limit.
 pub(crate) fn count_by_hand(change: &mut Change, step: StepIndex, number: u32) -> Result<(), Fatal> {
     let facts = Facts::of(change);
     let mut call = Action::of(facts, number)?.call;
@@ -112,7 +112,7 @@ pub fn pending(store: &dyn Read) -> Result<Vec<Named<LateUse>>, Fatal> {
     rows.into_iter().map(|(_, row)| Ok(codec::decode(&row)?)).collect()
 }
 
-/// Once their counters have them.
+/// Deletes late uses once their counters have them.
 pub(super) fn forget(store: &mut dyn Store, ids: &[UseId]) {
     for id in ids {
         store.delete(Key::LateUse { id: id.clone() }.encode());

@@ -23,14 +23,14 @@ use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Store};
 
-/// Of the processes that one round works on.
+/// Maximum number of processes that one round works on.
 const PENDING_MAX: usize = 64;
 const FOR_EVER: Span = Span(Timestamp::MAX.0.unsigned_abs());
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecountRow {
     limits: BTreeSet<String>,
-    /// Those of them whose actions wait.
+    /// The recounted limits whose actions wait.
     blocking: BTreeSet<String>,
     stage: Stage,
 }

@@ -13,7 +13,7 @@ use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
-/// For the usage of a limit, a shard reads this many of its counters.
+/// Maximum number of counters that a shard reads for the usage of a limit.
 const COUNTERS_MAX: usize = 1000;
 
 /// `limits` are [names of counters](quorate_proto::limits::Limit::counter_name).

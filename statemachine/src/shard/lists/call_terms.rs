@@ -16,7 +16,7 @@ use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Store};
 
 pub const TERMS_PER_CALL_MAX: usize = 32;
-/// One log entry deletes them all.
+/// Maximum number of search terms of a run, since one log entry deletes them all.
 const TERMS_PER_RUN_MAX: u64 = 5000;
 
 pub(crate) fn of_arguments(arguments: &Object) -> BTreeSet<String> {

@@ -13,9 +13,9 @@ use crate::shard::storage::read;
 use crate::shard::submission::blind;
 use crate::store::{Fatal, Read};
 
-/// More than a list shows, since it omits numbers such as `invoiceNumber`.
+/// Maximum number of numeric fields of a case. It is more than a list shows, since that omits numbers such as `invoiceNumber`.
 const NUMBERS_MAX: usize = 6;
-/// After runs with this many bytes of data, the remaining ones get only their requester.
+/// Maximum size of the run data that is read. The remaining runs get only their requester.
 const BYTES_MAX: u64 = 32 << 20;
 
 /// Omits the runs that the organization does not have in this shard.

@@ -28,7 +28,7 @@ pub fn run_inputs(store: &dyn Read, run: RunId) -> Result<Object, Fatal> {
     Ok(inputs)
 }
 
-/// At most `limit` runs after `after`.
+/// Returns at most `limit` runs after `after`.
 pub fn runs_page(
     store: &dyn Read,
     org: &str,

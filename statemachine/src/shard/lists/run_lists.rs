@@ -4,6 +4,9 @@
 //! decides the cost, whatever the order of the conditions.
 //!
 //! The runs that a reader may read are one more such condition ([`Readable`]).
+//!
+//! For example, one list has the runs 9, 7, 4 and 2, and another has 8 and 4. The first offers 9, and the second answers with 8. The
+//! first jumps to 7, the second to 4, and the first confirms 4 as a match.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::{Bound, RangeBounds as _};
@@ -28,7 +31,7 @@ const HIDDEN_IN_A_ROW_MAX: usize = 12;
 
 /// A run list, with the rows that were read ahead.
 pub struct RunList {
-    /// `None` if no rows follow those in `ahead`.
+    /// The list to read on from, or `None` if no rows follow those in `ahead`.
     unread: Option<Facet>,
     ahead: VecDeque<RunsKey>,
     /// How often the last scan was used. A list that mostly jumps reads little ahead.
@@ -122,7 +125,7 @@ impl<'a> RunLists<'a> {
         self.first_of_any(&mut readable.any_of, from)
     }
 
-    /// At most `limit` runs after `after` that meet all conditions and did not start before `since`. `item` can leave a run out.
+    /// Returns at most `limit` runs after `after` that meet all conditions and did not start before `since`. `item` can leave a run out.
     pub fn page<T>(
         mut self,
         mut conditions: Vec<Condition>,

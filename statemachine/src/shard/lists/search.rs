@@ -31,10 +31,10 @@ use crate::store::{Fatal, Read};
 /// If more words start with the last word of a search, the search reads the inputs of runs instead. Then many runs match, so it finds
 /// them soon.
 const ROWS_PER_PREFIX_MAX: usize = 5000;
-/// A shard counts no more runs for one search.
+/// Maximum number of runs that a shard counts for one search.
 const COUNT_MAX: usize = 1000;
 
-/// Comes after all runs that started at the same time.
+/// A run id that sorts after all runs that started at the same time.
 const LAST_RUN: RunId = RunId(ShardedId { shard: u16::MAX, random: [u8::MAX; 10] });
 
 /// A [`RunSearch`] with the conditions that later releases have added.
@@ -56,7 +56,7 @@ impl<'a> Search<'a> {
     }
 }
 
-/// At most `limit` runs after `after`.
+/// Returns at most `limit` matching runs after `after`.
 pub fn search_page(
     store: &dyn Read,
     definitions: &Definitions,
@@ -68,7 +68,7 @@ pub fn search_page(
     page_within(store, definitions, (org, None), Search::new(search, None), page, at)
 }
 
-/// The same with only the runs in `sight`.
+/// Returns a page of matching runs, limited to those in `sight`.
 pub(crate) fn page_within(
     store: &dyn Read,
     definitions: &Definitions,
@@ -188,7 +188,7 @@ fn conditions(search: &RunSearch, terms: Vec<String>) -> Vec<Vec<Facet>> {
     conditions
 }
 
-/// `None` if there are too many.
+/// Returns the runs with a word that starts with `prefix`, or `None` if there are too many.
 fn runs_with_prefix(store: &dyn Read, org: &str, prefix: &str) -> Result<Option<BTreeSet<RunsKey>>, Fatal> {
     let rows = store.scan(word_range(org, prefix), false, ROWS_PER_PREFIX_MAX + 1)?;
     if rows.len() > ROWS_PER_PREFIX_MAX {

@@ -21,10 +21,10 @@ use crate::shard::storage::read;
 use crate::shard::tools::masking::held_call;
 use crate::store::{Fatal, Read, Store};
 
-/// So that a long text does not hide the inputs after it.
+/// Maximum number of indexed words per value, so that a long text does not hide the inputs after it.
 pub const WORDS_PER_VALUE_MAX: usize = 8;
 pub const WORDS_PER_RUN_MAX: usize = 32;
-/// Longer words are cut.
+/// Maximum length of an indexed word. Longer ones are cut.
 const WORD_BYTES_MAX: usize = 32;
 pub const PEOPLE_PER_RUN_MAX: usize = 32;
 
@@ -55,7 +55,7 @@ pub(crate) fn is_separator(letter: char) -> bool {
     }
 }
 
-/// Only Latin, Greek and Cyrillic letters: Unicode never changes these pairs.
+/// Lower-cases only Latin, Greek and Cyrillic letters, since Unicode never changes these pairs.
 pub(crate) fn lower_case(letter: char) -> char {
     if letter < '\u{530}' { letter.to_lowercase().next().unwrap_or(letter) } else { letter }
 }

@@ -10,7 +10,7 @@ use agentprocess::json::{Object, Value};
 use super::search_index::{cut_word, is_separator, lower_case};
 
 pub const TERMS_PER_RUN_MAX: usize = 100;
-/// Only the start of a longer text has terms.
+/// Maximum number of letters of a value that are indexed, from its start.
 const LETTERS_PER_VALUE_MAX: usize = 2000;
 
 /// The base letters of U+00C0 to U+024F. A dot: the letter has none.
@@ -19,7 +19,7 @@ const LATIN: &[u8; 400] =
     hhhhiiiiiiiiii..jjkk.llllllllllnnnnnn...oooooo..rrrrrrssssssssttttttuuuuuuuuuuuuwwyyyzzzzzz.........\
     ........................oo.............uu............................aaiioouuuuuuuuuu.aaaa....ggkkoo\
     oo..j...gg..nnaa....aaaaeeeeiiiioooorrrruuuusstt..hh......aaeeooooooooyy............................";
-/// The same for U+1E00 to U+1EFF, such as Vietnamese letters.
+/// The base letters of U+1E00 to U+1EFF, such as Vietnamese letters.
 const LATIN_ADDITIONAL: &[u8; 256] =
     b"aabbbbbbccddddddddddeeeeeeeeeeffgghhhhhhhhhhiiiikkkkkkllllllllmmmmmmnnnnnnnnoooooooopppprrrrrrrrssss\
     ssssssttttttttuuuuuuuuuuvvvvwwwwwwwwwwxxxxyyzzzzzzhtwy......aaaaaaaaaaaaaaaaaaaaaaaaeeeeeeeeeeeeeeee\
@@ -109,7 +109,7 @@ fn pairs(letters: &[char]) -> impl Iterator<Item = String> {
     letters.windows(2).map(|pair| pair.iter().collect::<String>())
 }
 
-/// In their order. Each letter of an unspaced script is the first one of a term.
+/// Splits a text into search terms, in order. Each letter of an unspaced script starts a term.
 pub fn terms(text: &str) -> Vec<String> {
     let mut terms = Vec::new();
     for part in parts(text) {

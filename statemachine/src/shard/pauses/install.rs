@@ -45,7 +45,7 @@ pub(crate) fn apply(
     Ok(Ok(Reply::Done))
 }
 
-/// For a restore, whose catalog has the newest pauses. Wakes no step.
+/// Stores the pauses in a restore, whose catalog has the newest ones. It wakes no step.
 pub fn store_copy(store: &mut dyn Store, install: &InstallPauses) -> Result<(), Fatal> {
     let row = with_copy(get(store, &install.org)?, install);
     put(store, &install.org, &row);

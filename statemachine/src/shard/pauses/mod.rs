@@ -30,7 +30,7 @@ pub fn get(store: &dyn Read, org: &str) -> Result<ShardPauses, Fatal> {
     Ok(read::row(store, &Key::WritePauses { org: org.to_owned() })?.unwrap_or_default())
 }
 
-/// By organization.
+/// Returns the shard's pauses, by organization.
 pub fn all(store: &dyn Read) -> Result<Vec<(String, ShardPauses)>, Fatal> {
     let decode = |(key, row): (Vec<u8>, Vec<u8>)| match Key::decode(&key) {
         Some(Key::WritePauses { org }) => Ok((org, codec::decode(&row)?)),
@@ -39,7 +39,7 @@ pub fn all(store: &dyn Read) -> Result<Vec<(String, ShardPauses)>, Fatal> {
     store.scan(Tag::WritePauses.all(), false, usize::MAX)?.into_iter().map(decode).collect()
 }
 
-/// `advice` is a sentence.
+/// Builds the refusal of a paused write. `advice` is a sentence.
 pub fn refusal(scope: &PauseScope, advice: &str) -> Refusal {
     refuse::conflict("writes_paused", &format!("{} {advice}", scope.sentence()))
 }

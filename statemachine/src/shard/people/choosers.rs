@@ -16,7 +16,7 @@ use crate::shard::storage::keys::Key;
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
-/// Their identity ids and addresses. Until a reassignment, it is the person who entered the assignee in the run's data.
+/// Returns the ids and addresses of the people who chose the assignee. Until a reassignment, that is who entered it in the run's data.
 pub(crate) fn get(store: &dyn Read, head: &Head, process: &Process, step: StepIndex) -> Result<Vec<String>, Fatal> {
     let Some(key) = key(store, head, process, step)? else { return Ok(Vec::new()) };
     if let Some(names) = read::row(store, &key)? {
@@ -33,7 +33,7 @@ pub(crate) fn get(store: &dyn Read, head: &Head, process: &Process, step: StepIn
     }
 }
 
-/// For a reassignment. Its author is the second person for the earlier choosers.
+/// Replaces the choosers after a reassignment. Its author is the second person for the earlier ones.
 pub(crate) fn replace(change: &mut Change, step: StepIndex, names: &[String]) -> Result<(), Fatal> {
     if let Some(key) = key(change.store, &change.head, change.process(), step)?
         && read::feature_level(change.store)? >= FeatureLevels::CHOOSERS
@@ -43,7 +43,7 @@ pub(crate) fn replace(change: &mut Change, step: StepIndex, names: &[String]) ->
     Ok(())
 }
 
-/// For a hand-over to a deputy. No person has looked at the item, so the earlier choosers stay.
+/// Adds choosers after a hand-over to a deputy. No person has looked at the item, so the earlier ones stay.
 pub(crate) fn add(change: &mut Change, step: StepIndex, names: &[String]) -> Result<(), Fatal> {
     if names.is_empty() {
         return Ok(());

@@ -20,7 +20,7 @@ const SKIPPED_MAX: usize = 5000;
 
 pub(crate) struct Decidable {
     pub(crate) rows: Vec<Row>,
-    /// Set if the read gave up here, before it had enough rows.
+    /// The key at which the read gave up, if it did so before it had enough rows.
     pub(crate) cut: Option<WorkKey>,
 }
 

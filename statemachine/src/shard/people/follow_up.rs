@@ -28,7 +28,7 @@ use crate::store::{Fatal, Read};
 pub const QUESTION: &str = "question";
 pub const ANSWER: &str = "answer";
 pub const POSSIBLY_TWICE: &str = "possibly_twice";
-/// For each person and group, in one shard.
+/// Maximum number of listed items for each person and group, in one shard.
 const LISTED_MAX: usize = 200;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -130,7 +130,7 @@ pub(crate) fn update(change: &mut Change, before: &Head, writes: &mut WriteBatch
     Ok(())
 }
 
-/// Only of a step that may have acted on the world: it follows an approval, has a gate, or has called a tool that may write.
+/// Notifies the owners, only about a step that may have had effects: it follows an approval, has a gate, or called a tool that may write.
 fn tell_owners(change: &mut Change, before: &Head, position: u32) -> Result<(), Fatal> {
     let steps = &change.process().steps;
     let mut states = steps.iter().zip(&before.steps);

@@ -42,13 +42,13 @@ pub enum Reason {
     Requester,
     /// The requester, because the server has handed the item to a deputy.
     Deputy,
-    /// With the id of the other approval.
+    /// The person gave the approval with this id.
     Approver(String),
-    /// With the id of the task or agent step.
+    /// The person did the task or agent step with this id.
     Worker(String),
-    /// With the path in run data.
+    /// The run data names the person at this path.
     Named(String),
-    /// See `choosers`.
+    /// The person has chosen the assignee. See `choosers`.
     Chooser,
     /// She has corrected an action that the approval shows, and the process has `protected: full`.
     Corrector,
@@ -77,14 +77,14 @@ impl fmt::Display for Reason {
 pub struct Excluded(Vec<(Vec<String>, Reason)>);
 
 impl Excluded {
-    /// For the open work item of a step.
+    /// Returns the people who are excluded from the open work item of a step.
     pub(crate) fn of(store: &dyn Read, head: &Head, process: &Process, step: StepIndex) -> Result<Self, Fatal> {
         let is_with_deputy =
             approval_of(store, head, process, step)?.is_some() && marks::get(store, head, step)?.is_with_deputy;
         Self::with(store, head, process, step, is_with_deputy)
     }
 
-    /// For the item once it has a new assignee, who may be a deputy.
+    /// Returns the people who are excluded once the item has a new assignee, who may be a deputy.
     pub(crate) fn with(
         store: &dyn Read,
         head: &Head,
@@ -200,7 +200,7 @@ pub(crate) fn is_approval(process: &Process, step: StepIndex) -> bool {
     process.steps.get(step).is_some_and(|step| matches!(step.kind, StepKind::Approve { .. }))
 }
 
-/// Under `protected: full`, nobody approves a value that she has typed.
+/// Whether people may not approve a value that they have typed, as under `protected: full`.
 pub(crate) fn excludes_correctors(store: &dyn Read, rules: &RunRules) -> Result<bool, Fatal> {
     Ok(rules.controls.protected && rules.second_person && read::feature_level(store)? >= FeatureLevels::EFFECTS)
 }
@@ -237,7 +237,7 @@ pub(crate) fn requester(store: &dyn Read, head: &Head) -> Result<Vec<String>, Fa
     Ok(names)
 }
 
-/// Before a decision in a process with bindings: records the rule that holds for it, also if that is none.
+/// Records the four-eyes rule of a decision in a process with bindings, even if there is none. Call it before the decision.
 pub(crate) fn record_rule(change: &mut Change, step: StepIndex, decider: &Caller) -> Result<(), Fatal> {
     let rules::RulesRow { number, rules } = rules::row(change.store, &change.head.org, &change.head.process)?;
     if number == 0 || read::feature_level(change.store)? < FeatureLevels::CONTROLS {
@@ -301,7 +301,7 @@ fn compares_approvers(store: &dyn Read, head: &Head) -> Result<bool, Fatal> {
             && read::feature_level(store)? >= FeatureLevels::OUTCOMES))
 }
 
-/// For a run that is deleted.
+/// Deletes the aliases and choosers of a run that is deleted.
 pub(crate) fn forget_names(store: &mut dyn Store, head: &Head) -> Result<(), Fatal> {
     for tag in [Tag::Aliases, Tag::Choosers] {
         for (key, _) in store.scan(range(tag.prefix().run(head.run), None), false, usize::MAX)? {

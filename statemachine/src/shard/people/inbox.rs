@@ -28,7 +28,7 @@ use crate::store::{Fatal, Read, Row};
 
 /// How many items of one assignee are counted and searched at most.
 const ITEMS_MAX: usize = 1000;
-/// After reading this many bytes, the answer has the items found so far. Large inputs and notes count.
+/// Maximum number of bytes read, including large inputs and notes. The answer then has the items found so far.
 const BYTES_MAX: u64 = 16 << 20;
 /// Length of a note, in characters.
 const NOTE_LENGTH_MAX: usize = 200;
@@ -74,7 +74,7 @@ fn places(
     Ok(places)
 }
 
-/// `None` if the item lacks a searched word.
+/// Reads an inbox item, or returns `None` if it lacks a searched word.
 fn item(
     store: &MeteredRead,
     definitions: &Definitions,
@@ -114,7 +114,7 @@ fn item(
     }))
 }
 
-/// It is folded.
+/// Returns the case-folded text in which a search looks for an item.
 fn searched_text(head: &Head, process: &Process, step: &Step, inputs: &Object) -> String {
     // A name such as “Invoice 17” begins with that of its field.
     let field = subject(process, inputs).map(|(field, _)| field).unwrap_or_default();

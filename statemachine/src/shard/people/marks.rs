@@ -39,7 +39,7 @@ pub(crate) fn at(store: &dyn Read, org: &str, WorkKey { run, position, .. }: Wor
     Ok(read::row(store, &Key::ItemMarks { org: org.to_owned(), run, position })?.unwrap_or_default())
 }
 
-/// Also lists the item as stuck, or no longer.
+/// Stores a work item's marks, and adds it to the list of stuck items or removes it.
 pub(crate) fn set(writes: &mut WriteBatch, head: &Head, step: StepIndex, marks: &Marks) -> Result<(), Fatal> {
     let Some(item) = &head.steps[step].item else { return Ok(()) };
     let place = WorkKey { since: item.opened, run: head.run, position: position(step)? };

@@ -47,7 +47,7 @@ pub(crate) fn update(change: &mut Change, writes: &mut WriteBatch) -> Result<boo
     Ok(true)
 }
 
-/// For a run that is deleted.
+/// Deletes the row about the refused calls of a run that is deleted.
 pub(crate) fn delete_row(store: &mut dyn Store, head: &Head) -> Result<(), Fatal> {
     if flagged_in(store, head)?.is_some() {
         store.delete(key(head).encode());

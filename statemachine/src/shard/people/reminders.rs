@@ -33,7 +33,7 @@ const REMINDERS_PER_ENTRY_MAX: usize = 64;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reminder {
     pub at: Timestamp,
-    /// Whether the operators get it, too.
+    /// Whether the operators also get the reminder.
     pub to_operators: bool,
 }
 

@@ -4,7 +4,7 @@ use agentprocess::json::{Object, Value};
 use agentprocess::{Assignee, DataPath, Field, FieldType, Process};
 use quorate_proto::FileId;
 
-/// In characters. Longer texts are cut.
+/// Maximum length of a run's name in characters. Longer texts are cut.
 const LENGTH_MAX: usize = 120;
 /// How many other inputs follow a choice.
 const DETAILS_MAX: usize = 2;
@@ -50,7 +50,7 @@ fn detail(field: &Field, inputs: &Object) -> Option<String> {
     }
 }
 
-/// At most this many characters of a text.
+/// Cuts a text to at most `length_max` characters, including the ellipsis.
 pub fn shorten(text: &str, length_max: usize) -> String {
     if text.chars().count() <= length_max {
         return text.to_owned();

@@ -34,7 +34,7 @@ const OF_ITEMS: [Answer; 11] = [
     Answer::Correct,
 ];
 
-/// `None` if the work item is not open.
+/// Returns the answers that a work item offers this reader, or `None` if it is not open.
 pub fn of_item(
     store: &dyn Read,
     definitions: &Definitions,
@@ -118,7 +118,7 @@ fn without_answers(question: &[QuestionKind]) -> Offer {
     }
 }
 
-/// For the work item of a server of 0.4.0, which sends no offer. `note` is that of an escalation by the server.
+/// Derives the offer for a work item from a server of 0.4.0, which sends none. `note` is that of an escalation by the server.
 pub fn of_earlier_release(decisions: &[String], note: Option<&str>) -> Offer {
     let question = note.map(notes::read);
     let mut offer = match &question {

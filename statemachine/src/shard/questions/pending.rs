@@ -20,7 +20,7 @@ use crate::store::Fatal;
 pub(crate) struct PendingQuestion {
     pub(crate) step: StepIndex,
     pub(crate) kinds: Vec<QuestionKind>,
-    /// Set if the server has asked it.
+    /// The question, if the server has asked it.
     pub(crate) question: Option<Question>,
     /// The number of the work item.
     pub(crate) item: Option<u32>,
@@ -34,7 +34,7 @@ impl PendingQuestion {
         Self { step, kinds: vec![kind], question: None, item: None, call: None, first_person: Vec::new() }
     }
 
-    /// For a step with an open work item.
+    /// Returns the pending question of a step with an open work item.
     pub(crate) fn of_item(change: &Change, step: StepIndex) -> Result<Self, Fatal> {
         let item = change.head.steps[step].item.as_ref().map(|item| item.number);
         let Some(question) = ask::open(Facts::of(change), step)? else {
@@ -49,7 +49,7 @@ impl PendingQuestion {
         Self { call: Some(number), first_person: row.details.asked_by.clone(), ..Self::new(step, kind_of_call(row)) }
     }
 
-    /// For a step that waits after a restore. The run may not have reached it.
+    /// Returns the question of a step that waits after a restore. The run may not have reached it.
     pub(crate) fn of_restored_step(step: StepIndex) -> Self {
         Self::new(step, QuestionKind::RestoredRun)
     }

@@ -36,25 +36,25 @@ use crate::store::Fatal;
 /// A caller in front of one question.
 pub(crate) struct Respondent<'a> {
     pending: &'a PendingQuestion,
-    /// Her identity id.
+    /// The person's identity id.
     by: String,
     person: Person,
     rules: Rules,
     release: Release,
     /// The limits of a stopped call that her return waives.
     limits: Vec<String>,
-    /// For auditors: the rules that hold for her answer.
+    /// The rules that hold for the person's answer, recorded for auditors.
     recorded_rules: Object,
 }
 
-/// Whose checks apply.
+/// The release whose checks apply to an answer.
 enum Release {
     Present,
     /// At feature level 6, she cannot return a stopped call if one of its limits does not name her.
     Level6 {
         not_named_by: Option<AllowedBy>,
     },
-    /// Below feature level 6.
+    /// A release below feature level 6.
     Earlier {
         waits_for_owner: bool,
     },
@@ -72,7 +72,7 @@ pub(crate) struct Permit<'a> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Scope {
     Whole,
-    /// For the approvals of a gate, and for tiers. Two of them can exclude each other's approver, and either may still answer.
+    /// The scope for the approvals of a gate, and for tiers. Two of them can exclude each other's approver, and either may still answer.
     WithoutApprovers,
 }
 

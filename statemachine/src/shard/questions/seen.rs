@@ -20,7 +20,6 @@ use crate::store::Fatal;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Seen {
     pub(crate) action: u32,
-    /// That of the limit.
     pub(crate) digest: String,
     pub(crate) extent: Extent,
 }
@@ -125,7 +124,7 @@ impl Accepted {
         of_each.min().unwrap_or_default().max(demand.at_most)
     }
 
-    /// Identity ids.
+    /// Returns the identity ids of the approvers.
     pub(crate) fn people(&self) -> impl Iterator<Item = &String> {
         self.all.iter().filter_map(|approver| approver.names.first())
     }

@@ -82,7 +82,7 @@ pub enum Denial {
     ExcludedFromApproval(Reason),
     Requester,
     Chooser,
-    /// Only below feature level 7.
+    /// The limit does not name the person. Only below feature level 7.
     NotNamed(AllowedBy),
     NotShown,
     OneByOne,
@@ -98,9 +98,9 @@ pub enum Check {
     /// A member of a group must not widen who decides for the group.
     ManagerOrOnlyAssignee,
     FourEyes,
-    /// In a protected process, she is not the requester.
+    /// In a protected process, the person must not be the requester.
     Protection,
-    /// With `second_person`, she has not chosen the assignee.
+    /// With `second_person`, the person must not have chosen the assignee.
     NotChooser,
     Shown,
     NotOneByOne,
@@ -111,11 +111,11 @@ pub enum Check {
 
 type Row = (Answer, &'static [Check]);
 
-/// Ends the step with other calls than the approved ones.
+/// The checks for an answer that ends the step with other calls than the approved ones.
 const CHANGE: &[Check] = &[Assignee, FourEyes, Protection, NotChooser];
-/// Lets the agents make a call.
+/// The checks for an answer that lets the agents make a call.
 const RELEASE: &[Check] = &[Assignee, FourEyes, Protection, NotChooser, Shown];
-/// Lets a call be made again, or the later ones without it.
+/// The checks for an answer that lets a call be made again, or the later ones without it.
 const REPAIR: &[Check] = &[Manager, FourEyes, Protection, NotChooser];
 const SECOND_EFFECT: &[Check] = &[Manager, FourEyes, Protection, NotChooser, TwoIfProtected, TwoIfSecondPerson];
 
@@ -232,7 +232,7 @@ impl Check {
 }
 
 impl Denial {
-    /// What the person reads.
+    /// Converts the denial into the refusal that the person reads.
     pub fn refusal(&self, answer: Answer) -> Refusal {
         let message = match self {
             Self::NotOffered if answer == Answer::ReturnSeveral => {

@@ -46,7 +46,7 @@ pub(crate) struct StoredAnswer {
     pub(crate) revision: u64,
     pub(crate) step: u32,
     pub(crate) attempt: usize,
-    /// `None`: it is about all calls of this attempt.
+    /// The action that was answered. `None` means all calls of this attempt.
     pub(crate) action: Option<u32>,
     pub(crate) question: Vec<QuestionKind>,
     pub(crate) answer: Answer,
@@ -61,7 +61,7 @@ pub(crate) struct Granted {
     pub(crate) at: Timestamp,
 }
 
-/// Those of a run, as far as they concern one step.
+/// The waivers of a run that concern one step.
 pub(crate) struct Waivers(Vec<Granted>);
 
 impl Waivers {
@@ -147,7 +147,7 @@ pub(crate) fn asked_for(question: &Question, step: u32, state: &StepHead) -> Vec
     }
 }
 
-/// Before a person returns the step of this question. `person` is her identity id. Of the question's limits, she waives only `limits`.
+/// Records waivers before `person` (an identity id) returns the step of this question. Of its limits, she waives only `limits`.
 pub(crate) fn grant(
     change: &mut Change,
     step: StepIndex,

@@ -30,7 +30,7 @@ pub const ROWS_PER_ENTRY: usize = 1000;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HomesRow {
     pub homes: ShardHomes,
-    /// `None`: the shard is still the home of the ids that leave it in the layout `to`, or no move is running.
+    /// The progress of sending. `None` while the shard is still the home of the ids that leave it in the layout `to`, or nothing moves.
     pub sending: Option<SendProgress>,
 }
 

@@ -29,7 +29,6 @@ pub(crate) enum IdCheck {
     Used,
 }
 
-/// Applies a command of a coordinator.
 pub(crate) fn apply(store: &mut dyn Store, (org, id): (&str, &str), command: &RequestCommand) -> Result<Reply, Fatal> {
     let row = read::request(store, org, id)?;
     if !matches!(command, RequestCommand::Fence(_))
@@ -163,7 +162,7 @@ fn is_stale(store: &dyn Read, (org, id): (&str, &str), attempt: Attempt) -> Resu
             && !has_fence_of_other_home(store, (org, id), attempt.home)?))
 }
 
-/// After a move, an id has attempts of two homes. Their numbers cannot be compared.
+/// Whether another home shard has fenced the id. After a move, an id has attempts of two homes, whose numbers cannot be compared.
 fn has_fence_of_other_home(store: &dyn Read, (org, id): (&str, &str), home: u16) -> Result<bool, Fatal> {
     let Some(number) = read::row::<u64>(store, &fence_key(org, id))? else { return Ok(false) };
     let fenced = codec::encode(&(org, id));

@@ -113,7 +113,7 @@ pub fn holder(store: &dyn Read, org: &str, id: &str) -> Result<KeyHolder, Fatal>
     Ok(holder)
 }
 
-/// Also for a run that the caller may not read.
+/// The refusal for a key without an open run, or with a run that the caller may not read.
 pub fn no_open_run() -> Refusal {
     let message = "No open run of this process has this key. Check both, and whether it is a test run.";
     Refusal::new(Code::NotFound, message).with_issues(vec!["no_open_run".to_owned()])

@@ -30,7 +30,7 @@ pub(crate) fn refusal(store: &dyn Read, write: &Write) -> Result<Option<Refusal>
     time_of(write).map_or(Ok(None), |time| stored_refusal(store, &write.caller, time))
 }
 
-/// After a write was accepted.
+/// Remembers the scheduled time of a write that was accepted.
 pub(crate) fn remember(store: &mut dyn Store, write: &Write) -> Result<(), Fatal> {
     time_of(write).map_or(Ok(()), |time| put(store, &write.caller, time, Vec::new()))
 }

@@ -42,7 +42,7 @@ struct OpenAction {
     step: StepIndex,
     state: State,
     new: NewCall,
-    /// `None` if its arguments need a result that the run lacks.
+    /// The objects that announce the call. `None` if its arguments need a result that the run lacks.
     objects: Option<CallObjects>,
 }
 
@@ -90,7 +90,7 @@ pub fn wanted(store: &dyn Read) -> Result<Vec<(RunId, CallObjects)>, Fatal> {
     Ok(wanted)
 }
 
-/// For one shard. `now` is the time of the restore.
+/// Records the announced calls that were found for the runs of one shard. `now` is the time of the restore.
 pub fn record(store: &mut dyn Store, runs: &BTreeMap<RunId, Found>, now: Timestamp) -> Result<(), Fatal> {
     // The clock of an idle shard can be days behind. An export of the audit log for the lost time must have these calls.
     if let Some(last) = runs.values().flat_map(Found::values).filter_map(|object| object.at).max() {
@@ -145,7 +145,7 @@ fn record_run(store: &mut dyn Store, definitions: &Definitions, run: RunId, foun
     Ok(())
 }
 
-/// Another question of the server, such as that of a limit, comes again if the call did not happen.
+/// Whether to ask about the call. Another question of the server, such as that of a limit, comes again if the call did not happen.
 fn needs_question(change: &Change, step: StepIndex) -> Result<bool, Fatal> {
     let is_about_call = |question| matches!(question, Question::UnknownCall { .. } | Question::FailedAction { .. });
     let has_other = ask::open(Facts::of(change), step)?.is_some_and(|question| !is_about_call(question));

@@ -39,19 +39,19 @@ pub struct Comparison {
     pub summary: Option<String>,
     /// The runs that operators have asked to erase, at any time.
     pub erasures: BTreeSet<RunId>,
-    /// Those of them that the comparison has erased again.
+    /// The runs in `erasures` that the comparison has erased again.
     pub erased: BTreeSet<RunId>,
     pub list: UndoneList,
     pub lost_runs: LostRuns,
     /// The ids of the steps that may write, by organization and process.
     pub writers: BTreeMap<(String, String), BTreeSet<String>>,
-    /// Only while a relative is compared: it has nothing that the restored cluster did after this time.
+    /// The time after which a compared relative has nothing that the restored cluster did. Set only while a relative is compared.
     pub diverged_at: Option<Timestamp>,
     /// The open runs with steps in doubt.
     pub waiting: BTreeSet<RunId>,
 }
 
-/// For all shards, since a lost run can start again in another one.
+/// The runs that a restore lost, in all shards, since a lost run can start again in another one.
 #[derive(Default)]
 pub struct LostRuns(BTreeMap<Key, Doubts>);
 
@@ -246,7 +246,7 @@ impl Shard<'_> {
         Ok(())
     }
 
-    /// Its receivers do not get the end a second time.
+    /// Repeats a cancellation that the restore undid. Webhook receivers do not get the end a second time.
     fn cancel_again(&mut self, later: &Head, ended: &Ended) -> Result<(), Fatal> {
         for webhook in self.webhooks_with_end(later)? {
             skip_end(self.store, later.run, &webhook)?;
@@ -353,7 +353,7 @@ impl Shard<'_> {
         self.change(run, self.all.summary.clone().map(|summary| Event::Restored { summary, undone }))
     }
 
-    /// Without an event, the run changes only if a step in doubt is open: each change escalates those.
+    /// Applies a change to a run. Without an event, the run changes only if a step in doubt is open: each change escalates those.
     fn change(&mut self, run: RunId, event: Option<Event>) -> Result<(), Fatal> {
         let Some(head) = read::any_head(self.store, run)? else { return Ok(()) };
         let is_due = |change: &Change| -> Result<bool, Fatal> {
@@ -385,7 +385,7 @@ impl Shard<'_> {
         Ok(with_end.filter(|name| waiting.iter().all(|(of, _)| of.name != *name)).collect())
     }
 
-    /// For a run that is open again.
+    /// Lists the `run.ended` messages that were already sent for a run that is open again.
     fn list_reported_end(&mut self, later: &Head) -> Result<(), Fatal> {
         for webhook in self.webhooks_with_end(later)? {
             let text = format!("run.ended to the webhook {webhook}; the next end is sent with a new id");
@@ -395,7 +395,7 @@ impl Shard<'_> {
         Ok(())
     }
 
-    /// Those that wait in the restored shard, and no longer in the later one.
+    /// Lists the webhook messages that wait in the restored shard, but no longer in the later one.
     fn list_sent_messages(&mut self) -> Result<(), Fatal> {
         let mut sent = Vec::new();
         for id in queue::with_messages(self.restored)? {

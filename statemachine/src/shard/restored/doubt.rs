@@ -7,7 +7,7 @@ use crate::shard::questions::released::notes;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Doubt {
-    /// Its kind and its facts, in the frozen form of feature level 4.
+    /// The doubt's kind and facts, in the frozen form of feature level 4.
     pub note: String,
     /// Whether a person has got the question. An answer to an earlier escalation does not end the doubt.
     pub is_shown: bool,
@@ -31,7 +31,7 @@ impl Doubt {
         notes::read(&self.note)
     }
 
-    /// For a step that is in doubt twice, such as after a second restore.
+    /// Merges two doubts about one step, such as after a second restore.
     pub(super) fn and(&self, other: &Self) -> Self {
         let both = match (self.needs_check(), other.needs_check()) {
             (true, false) => return self.clone(),

@@ -15,12 +15,12 @@ use crate::shard::{audit, tools};
 use crate::store::{Fatal, Read};
 use crate::undone::UndoneKind;
 
-/// Its texts have no data of the run, and say nothing of legal holds.
+/// What a run did after the restored time. Its texts have no data of the run, and say nothing of legal holds.
 #[derive(Default)]
 pub(super) struct History {
     /// One line for each act that is undone.
     pub(super) acts: Vec<String>,
-    /// For the list of the restore.
+    /// The items for the restore's list of undone changes.
     pub(super) items: Vec<(UndoneKind, Timestamp, String)>,
     /// Why a step needs a check, by its id.
     pub(super) reasons: BTreeMap<String, Vec<String>>,
@@ -37,7 +37,7 @@ pub(super) struct Sources<'a> {
 }
 
 impl History {
-    /// `rows` are those that the restored run lacks.
+    /// Reads what a run did in `rows`, the journal rows that the restored run lacks.
     pub(super) fn read(
         sources: &Sources,
         rows: &[JournalRow],

@@ -41,7 +41,7 @@ use crate::store::{Fatal, Read, Store};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Doubts {
-    /// By step id.
+    /// The doubt about each step, by step id.
     pub steps: BTreeMap<String, Doubt>,
     /// The outbound webhooks that do not report the end of the run.
     pub skipped_webhooks: BTreeSet<String>,

@@ -27,7 +27,7 @@ const ROWS_PER_SCAN: usize = 256;
 /// A count passes over at most this many runs that no longer wait.
 const PASSED_ROWS_MAX: usize = 2000;
 
-/// In the order of the runs' ids. It passes over any number of other runs, so that the cursor names none of them. Only a restore
+/// Lists waiting runs by id. It passes over any number of other runs, so that the cursor names none of them. Only a restore
 /// leaves many of these rows.
 pub(crate) fn page(
     store: &dyn Read,

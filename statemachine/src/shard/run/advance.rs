@@ -16,13 +16,11 @@ pub fn position(step: StepIndex) -> Result<u32, Fatal> {
     u32::try_from(step).map_err(|_| Fatal(format!("step {step} is beyond any process")))
 }
 
-/// Completes a step with its record.
 pub fn complete(change: &mut Change, step: StepIndex, by: &str, record: Record) -> Result<(), Fatal> {
     let completed = completed(change, step, by, record)?;
     change.emit(completed)
 }
 
-/// The event that completes a step.
 pub fn completed(change: &Change, step: StepIndex, by: &str, record: Record) -> Result<Event, Fatal> {
     let bytes = data::value_bytes(&data::record(&record, by, change.at, &change.journal)?.into_json());
     Ok(Event::Completed { step: position(step)?, by: by.to_owned(), record, bytes })

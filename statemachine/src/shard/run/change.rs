@@ -43,7 +43,7 @@ pub struct Change<'a> {
     pub held_events: HeldEvents<'a>,
     gates: OnceCell<Gates>,
     pub(crate) notifications: Vec<Notification>,
-    /// For people.
+    /// The notices for people that this change causes.
     pub(crate) notices: Vec<Notification>,
     /// The accepted write that makes this change.
     pub write: Option<WriteInfo>,
@@ -52,7 +52,6 @@ pub struct Change<'a> {
 }
 
 impl<'a> Change<'a> {
-    /// Starts a change to an existing run.
     pub fn open(store: &'a dyn Read, definitions: &Definitions, head: Head, at: Timestamp) -> Result<Self, Fatal> {
         let definition = definitions.of(store, &head)?;
         if definition.process.steps.len() != head.steps.len() {
@@ -63,7 +62,6 @@ impl<'a> Change<'a> {
         Ok(Self { before: Some(head.clone()), ..Self::new(store, definition, head, journal, at) })
     }
 
-    /// Starts a new run.
     pub fn begin(
         store: &'a dyn Read,
         definition: Arc<Definition>,
@@ -94,7 +92,6 @@ impl<'a> Change<'a> {
         }
     }
 
-    /// The place that the next event gets.
     pub(crate) fn next_place(&self) -> Result<Pointer, Fatal> {
         let Some((revision, row)) = &self.journal.pending else {
             return Err(Fatal(format!("run {}: an event outside a journal row", self.head.run)));
@@ -104,7 +101,6 @@ impl<'a> Change<'a> {
         Ok(Pointer { revision: *revision, index })
     }
 
-    /// Adds an event to the run.
     pub fn emit(&mut self, event: Event) -> Result<(), Fatal> {
         let place = self.next_place()?;
         fold(&mut self.head, place, self.at, &event)?;
@@ -134,7 +130,7 @@ impl<'a> Change<'a> {
         self.tell_with(kind, step, receivers, item_details(&self.head, step));
     }
 
-    /// The same with other details than the step's work item.
+    /// Queues a notice with these details instead of the step's work item.
     pub fn tell_with(&mut self, kind: &str, step: StepIndex, receivers: Receivers, details: Object) {
         if !self.head.test {
             self.notices.push(notification(&self.head, self.process(), (kind, self.at), step, receivers, details));
@@ -148,7 +144,6 @@ impl<'a> Change<'a> {
             .ok_or_else(|| Fatal(format!("run {run} has no installed version")))
     }
 
-    /// Adds the owners of the process.
     pub(crate) fn with_owners(&self, mut receivers: Receivers) -> Result<Receivers, Fatal> {
         let access = rules::get(self.store, &self.head.org, &self.head.process)?.access;
         if !access.owners.is_empty() && read::feature_level(self.store)? >= quorate_proto::FeatureLevels::CONTROLS {

@@ -52,7 +52,6 @@ pub fn value_bytes(value: &Value) -> u64 {
     len(&value.to_string())
 }
 
-/// The run's inputs as sent.
 pub fn inputs(journal: &Journal) -> Result<Object, Fatal> {
     journal.find(Pointer { revision: 1, index: 0 }, |event, _| {
         if let Event::Started(started) = event { Some(started.inputs.clone()) } else { None }
@@ -64,7 +63,7 @@ pub fn at_path(head: &Head, journal: &Journal, path: &DataPath) -> Result<Option
     with_value(head, journal, path, |value| value.map(Value::to_owned))
 }
 
-/// The same without a copy of the value. `read` must not use the journal.
+/// Passes the value at a path in run data to `read` without copying it. `read` must not use the journal.
 pub(crate) fn with_value<T>(
     head: &Head,
     journal: &Journal,

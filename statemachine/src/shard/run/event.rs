@@ -18,7 +18,7 @@ use super::head::{Assigned, Pointer};
 /// ([`refused_work`](crate::shard::submission::refused_work)).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JournalRow {
-    /// The group's clock.
+    /// The group's clock at the change.
     pub at: Timestamp,
     /// Identity id of the caller, or `server`.
     pub by: String,
@@ -30,9 +30,9 @@ pub struct JournalRow {
 /// What the journal keeps of an accepted write, besides its events.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteInfo {
-    /// Its request id. Empty for the claim that a submission has taken: the row of the submission has the id.
+    /// The write's request id. Empty for the claim that a submission has taken: the row of the submission has the id.
     pub request: String,
-    /// For which attempt another shard, the id's home, reserved the id.
+    /// The attempt for which another shard, the id's home, reserved the id.
     pub reserved: Option<Attempt>,
     pub client: ClientInfo,
     /// For a decision: hash of the run data that the person saw (SNAP-HASH).
@@ -80,7 +80,7 @@ pub enum Event {
     /// A step completed or failed, and left a record.
     Completed {
         step: u32,
-        /// Identity id, or `server`.
+        /// The identity id of the actor, or `server`.
         by: String,
         record: Record,
         /// Length of the record as compact JSON.
@@ -98,9 +98,9 @@ pub enum Event {
     Overdue { step: u32 },
     /// The run ended.
     Ended {
-        /// `None` if it was cancelled.
+        /// The run's outcome, or `None` if it was cancelled.
         outcome: Option<String>,
-        /// Identity id, or `server`.
+        /// The identity id of who ended the run, or `server`.
         by: String,
         note: Option<String>,
     },
@@ -127,7 +127,7 @@ pub enum Event {
     /// The run has come to a step, or was at it, while these approvals of its gate do not count (GATES). Since feature level 4, like
     /// the next one.
     Blocked { step: u32, lacking: Vec<String> },
-    /// For auditors: the gate that the run passes next, or the four-eyes rule of the decision that follows.
+    /// Records for auditors the gate that the run passes next, or the four-eyes rule of the decision that follows.
     RuleHeld { step: u32, rule: Object },
     /// This participant no longer reads the run, which may have ended. Since feature level 4.
     ReaderRemoved { reader: Principal, reason: String },
@@ -162,7 +162,7 @@ impl Event {
     }
 }
 
-/// These change no head and no run data.
+/// An event about tool calls or actions. It changes no head and no run data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ToolEvent {
     /// A call that may write follows. The calls of a step count from 1. `rule` is for auditors.
@@ -249,7 +249,7 @@ pub enum ToolEvent {
         rule: Option<Object>,
         reference: String,
     },
-    /// Its step is the approval. A `Proposed` follows for each new action. Since feature level 6, like the events below.
+    /// A person changed the actions of an approval. A `Proposed` follows for each new one. Since feature level 6, like the events below.
     Amended(Amendment),
     /// What the holder knows about a tool. A run keeps the first definition of each.
     Described {
@@ -276,7 +276,7 @@ pub struct Amendment {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Correction {
-    /// Its old number.
+    /// The number of the action before the correction.
     pub action: u32,
     pub tool: String,
     pub pointer: String,
@@ -301,7 +301,7 @@ pub struct Shown {
     /// The number of the work item.
     pub item: u32,
     pub actions: Vec<u32>,
-    /// Those that depend on the approval, and those of its actions.
+    /// The tool rules that depend on the approval, and the rules of its actions.
     pub rules: ToolRules,
     /// False if each step could call each tool.
     pub limits_tools: bool,
@@ -325,7 +325,6 @@ pub struct CheckEscalation {
     pub bytes: u64,
 }
 
-/// How a run started.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Started {
     pub org: String,
@@ -333,7 +332,7 @@ pub struct Started {
     pub version: u32,
     /// Content hash of the version.
     pub hash: String,
-    /// `mode: "test"`.
+    /// Whether the run has `mode: "test"`.
     pub test: bool,
     /// Identity id of the caller.
     pub by: String,
@@ -352,13 +351,19 @@ pub struct Started {
 pub enum Record {
     /// An agent or task step was completed.
     Work(WorkRecord),
-    /// An approval was given.
-    Approved { note: Option<String> },
+    Approved {
+        note: Option<String>,
+    },
     /// An approval was rejected. `kept` says whether the run goes back to `on_reject`: the rejection then stays current
     /// until the approval completes again (REWORK-KEPT).
-    Rejected { note: String, kept: bool },
+    Rejected {
+        note: String,
+        kept: bool,
+    },
     /// The step ended the run as `failed`.
-    Failed { note: String },
+    Failed {
+        note: String,
+    },
     /// A wait ended, or a `wait_for` timed out (WAIT-TIMEOUT).
     Waited,
     /// A `wait_for` step took an event.
@@ -392,7 +397,7 @@ pub struct WorkRecord {
     pub summary: Option<String>,
     /// The chosen next step, if there was a choice.
     pub next: Option<String>,
-    /// Why it was chosen.
+    /// Why the next step was chosen.
     pub reason: Option<String>,
     /// The verdict of the check (profile-check §3).
     pub check: Option<Object>,

@@ -125,7 +125,6 @@ pub fn fold(head: &mut Head, pointer: Pointer, at: Timestamp, event: &Event) -> 
     Ok(())
 }
 
-/// The head of a new run.
 pub fn begin(run: RunId, at: Timestamp, started: &Started) -> Head {
     Head {
         run,

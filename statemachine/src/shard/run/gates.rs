@@ -149,7 +149,6 @@ impl<'a> Facts<'a> {
         Ok(met)
     }
 
-    /// The approvals that a gate lacks.
     pub(crate) fn lacking(self, needs: &[Need]) -> Result<Vec<String>, Fatal> {
         let mut lacking = Vec::new();
         for need in needs {
@@ -160,7 +159,7 @@ impl<'a> Facts<'a> {
         Ok(lacking)
     }
 
-    /// Such as "pay needs the approval budget. Difference is 80,000, above 100."
+    /// Explains why a gate is closed, such as "pay needs the approval budget. Difference is 80,000, above 100."
     fn explain(self, graph: &Graph<'_>, stops: Needs) -> Result<String, Fatal> {
         let Some((step, need)) = graph.each(stops).next() else { return Ok(String::new()) };
         let rule = format!("{} needs the approval {}.", self.process.steps[step].id, need.approval);
@@ -168,7 +167,7 @@ impl<'a> Facts<'a> {
     }
 }
 
-/// For a step that a run is about to enter: blocks it and returns `false`, or records the gate that it passes.
+/// Checks the gate of a step that a run is about to enter. Blocks the step and returns `false`, or records that the gate was passed.
 pub(super) fn admit(change: &mut Change, step: StepIndex) -> Result<bool, Fatal> {
     debug_assert!(
         change.head.steps[step].state.is_none_or(|state| state == StepState::Blocked || !state.is_open()),

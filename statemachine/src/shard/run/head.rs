@@ -25,7 +25,7 @@ pub struct Head {
     pub process: String,
     /// The run keeps the version that it started with (§6.5).
     pub version: u32,
-    /// `mode: "test"`.
+    /// Whether the run has `mode: "test"`.
     pub test: bool,
     /// Identity id of the starter.
     pub started_by: String,
@@ -39,7 +39,7 @@ pub struct Head {
     pub input_bytes: u64,
     /// Digest of each input, for the run lists.
     pub input_digests: Vec<[u8; 16]>,
-    /// In the order of the file.
+    /// The state of each step, in the order of the file.
     pub steps: Vec<StepHead>,
     /// Number of claims and renewals so far.
     pub claims: u64,
@@ -58,7 +58,7 @@ pub struct Head {
 pub struct Ended {
     /// The outcome; `None` when cancelled (END-RECORD).
     pub outcome: Option<String>,
-    /// Identity id, or `server`.
+    /// The identity id of who ended the run, or `server`.
     pub by: String,
     pub at: Timestamp,
     pub note: Option<String>,
@@ -88,7 +88,7 @@ impl Head {
 pub enum StepState {
     /// An agent may claim it.
     Ready,
-    /// An agent holds it.
+    /// An agent holds the step.
     Claimed,
     /// Waits for a person, a timer, an event or its branches.
     Waiting,
@@ -97,7 +97,7 @@ pub enum StepState {
     Failed,
     /// The run ended while the step was open.
     Cancelled,
-    /// Its gate is closed (GATES). Callers see it as waiting. Since feature level 4.
+    /// The step's gate is closed (GATES). Callers see it as waiting. Since feature level 4.
     Blocked,
 }
 
@@ -126,7 +126,7 @@ impl StepState {
 /// The current state of a step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepHead {
-    /// `None` while the step is not currently reached.
+    /// The step's state, or `None` while it is not reached.
     pub state: Option<StepState>,
     /// When this attempt became ready (READY-SINCE).
     pub ready_since: Timestamp,
@@ -136,7 +136,7 @@ pub struct StepHead {
     pub overdue_notified: bool,
     /// When the step's wait ends, or its `wait_for` times out. For a ready step: when its pause ends.
     pub fires: Option<Timestamp>,
-    /// Set exactly while the state is `Claimed`.
+    /// The claim, set exactly while the state is `Claimed`.
     pub claim: Option<ClaimHead>,
     /// The open work item.
     pub item: Option<ItemHead>,
@@ -158,7 +158,7 @@ impl StepHead {
         self.state.is_some_and(StepState::is_open)
     }
 
-    /// Until when `get_work` leaves a ready step out.
+    /// Returns the time until which `get_work` leaves a ready step out.
     pub fn paused_until(&self) -> Option<Timestamp> {
         self.fires.filter(|_| self.state == Some(StepState::Ready))
     }
@@ -181,7 +181,7 @@ pub struct CheckHead {
     pub escalated: Option<EscalatedCheck>,
 }
 
-/// Until this time, other calls cannot change the step.
+/// An evaluation in progress. Until its deadline, other calls cannot change the step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunningCheck {
     /// Fingerprint of the call that submitted the work.
@@ -217,10 +217,10 @@ pub struct ClaimHead {
 /// An open work item (§3.4).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ItemHead {
-    /// Its number in the run (ITEM-ID).
+    /// The work item's number in the run (ITEM-ID).
     pub number: u32,
     pub opened: Timestamp,
-    /// Who may decide it.
+    /// Who may decide the work item.
     pub assigned: Assigned,
     /// The escalation that opened it, if one did.
     pub escalation: Option<Pointer>,
@@ -241,12 +241,11 @@ pub struct Handoff {
     pub check: Option<Pointer>,
 }
 
-/// A completion of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Completion {
     /// The journal place of its record.
     pub at: Pointer,
-    /// Counts the run's completions.
+    /// The position among all completions of the run.
     pub order: u64,
     /// Length of its record as compact JSON, without `history` (CAP-MEASURE).
     pub bytes: u64,

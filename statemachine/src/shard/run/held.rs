@@ -18,7 +18,6 @@ pub struct HeldEvents<'a> {
 }
 
 impl HeldEvents<'_> {
-    /// The oldest held event with this name.
     pub fn first(&self, name: &str) -> Result<Option<HeldEvent>, Fatal> {
         let Some((key, bytes)) = self.rows.scan(held_range(self.run, name), false, 1)?.pop() else { return Ok(None) };
         match Key::decode(&key) {

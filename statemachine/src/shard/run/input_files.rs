@@ -18,7 +18,7 @@ use super::journal::Journal;
 use crate::shard::storage::keys::Key;
 use crate::store::Fatal;
 
-/// By the name of the input. Two inputs can have the same file.
+/// The input files of a run, by input name. Two inputs can have the same file.
 pub type InputFiles = BTreeMap<String, InputFile>;
 
 /// Returns the verified files, and adds an issue for each other one.

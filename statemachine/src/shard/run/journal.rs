@@ -16,7 +16,7 @@ use crate::store::{Fatal, Read};
 pub struct Journal<'a> {
     pub(super) store: &'a dyn Read,
     pub(super) run: RunId,
-    /// Rows by revision.
+    /// The rows that were read, by revision.
     cache: RefCell<BTreeMap<u64, JournalRow>>,
     /// The row that the current log entry adds, with its revision.
     pub(crate) pending: Option<(u64, JournalRow)>,
@@ -44,7 +44,6 @@ impl<'a> Journal<'a> {
         }))
     }
 
-    /// Reads a stored row.
     pub(crate) fn row(&self, revision: u64) -> Result<JournalRow, Fatal> {
         let bytes = self.store.get(&Key::Journal { run: self.run, revision }.encode())?;
         let bytes = bytes.ok_or_else(|| Fatal(format!("run {} has no journal row {revision}", self.run)))?;

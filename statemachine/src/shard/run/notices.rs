@@ -13,12 +13,12 @@ use super::head::{Assigned, Head};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Receivers {
     pub groups: Vec<String>,
-    /// See [`Notification::people`].
+    /// The people to notify, as in [`Notification::people`].
     pub people: Vec<String>,
 }
 
 impl Receivers {
-    /// Those who may decide a work item.
+    /// Returns the people or the group who may decide a work item.
     pub fn of(assigned: &Assigned) -> Self {
         let mut receivers = Self::default();
         match assigned {

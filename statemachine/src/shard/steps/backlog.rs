@@ -22,7 +22,7 @@ struct Limits {
 }
 
 const READY: Limits = Limits { min: 100, max: 10_000, total: 50_000 };
-/// Lower, since only the head of a run names the process of a stuck step.
+/// The limits for stuck steps. They are lower, since only the head of a run names the process of a stuck step.
 const STUCK: Limits = Limits { min: 20, max: 500, total: 1000 };
 
 impl Limits {
@@ -35,9 +35,9 @@ impl Limits {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Backlog {
     pub ready: u64,
-    /// Since when the oldest ready step is ready.
+    /// The time at which the oldest ready step became ready.
     pub oldest: Option<Timestamp>,
-    /// In the order of [`StuckCause::ALL`].
+    /// The number of stuck steps for each cause, in the order of [`StuckCause::ALL`].
     pub stuck: [u64; StuckCause::ALL.len()],
     pub unsettled_calls: u64,
 }
@@ -53,10 +53,10 @@ impl Backlog {
     }
 }
 
-/// Adds up several shards.
+/// The backlogs of several shards, added up.
 #[derive(Debug, Default)]
 pub struct Backlogs {
-    /// By organization and process. Has each process that was ever started in one of the shards.
+    /// The backlogs by organization and process, for each process that was ever started in one of the shards.
     pub by_process: BTreeMap<(String, String), Backlog>,
     ready_rows_read: usize,
     stuck_rows_read: usize,

@@ -21,7 +21,7 @@ const ROWS_MAX: u64 = 64;
 /// What a shard's state says about a claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Preview {
-    /// Of the run. 0 if there is no such run.
+    /// The run's revision, or 0 if there is no such run.
     pub revision: u64,
     /// The refusal, if the step is not ready and this shard does not know the request id.
     pub lost: Option<Refusal>,

@@ -20,7 +20,7 @@ const STUCK_PAUSES_MIN: u32 = 3;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GiveBacks {
-    /// With and without a pause.
+    /// The number of give-backs, with and without a pause.
     pub count: u32,
     pub pauses: Option<Pauses>,
 }
@@ -72,7 +72,6 @@ pub(crate) fn delete_outdated(
     Ok(())
 }
 
-/// Reads the value of a row.
 pub(crate) fn decode(value: &[u8]) -> Result<GiveBacks, Fatal> {
     Ok(codec::decode(value)?)
 }

@@ -21,7 +21,7 @@ use crate::store::{Fatal, Read};
 
 /// The default of the setting `repeated_leases`.
 pub const LIMIT_DEFAULT: u32 = 3;
-/// Of the notification and the notice for operators.
+/// The kind of the notification and of the notice for operators.
 pub const KIND: &str = "lease_repeated";
 /// How long a step is left out when its count reaches the limit. Each further lease that ends doubles the time.
 const FIRST_DELAY: Span = Span(10 * 60_000);
@@ -33,7 +33,7 @@ fn is_enabled(store: &dyn Read) -> Result<bool, Fatal> {
     Ok(read::feature_level(store)? >= FeatureLevels::FLEETS)
 }
 
-/// From how many ended leases on the rules apply.
+/// Returns the number of ended leases from which the rules apply.
 pub(crate) fn limit(store: &dyn Read) -> Result<u32, Fatal> {
     Ok(read::row(store, &Key::LeaseLimit)?.unwrap_or(LIMIT_DEFAULT))
 }

@@ -21,7 +21,7 @@ const ROWS_MAX: usize = 200;
 const SUMMED_ROWS_MAX: usize = 2000;
 const SUMMED_TOOLS_MAX: usize = 200;
 
-/// By step id: the last report of the claim that led to the step's present record, or to its open escalation.
+/// Returns, by step id, the last report of the claim that led to the step's current record, or to its open escalation.
 pub fn of_run(store: &dyn Read, definitions: &Definitions, org: &str, run: RunId) -> Result<Object, Fatal> {
     let mut reports = Object::new();
     let Some(head) = read::head(store, org, run)? else { return Ok(reports) };

@@ -51,9 +51,8 @@ const REFUSALS_MIN: u32 = 3;
 /// How often agents failed to complete a step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failures {
-    /// Claims whose lease ended.
+    /// The number of claims whose lease ended.
     pub leases_ended: u32,
-    /// Refused submissions.
     pub refused: u32,
 }
 
@@ -124,7 +123,6 @@ pub fn count_refusal(store: &mut dyn Store, head: &Head, step: (u32, &StepHead))
     Ok(())
 }
 
-/// Groups of people with open work.
 pub fn groups_with_work(store: &dyn Read, org: &str) -> Result<Vec<String>, Fatal> {
     let mut groups: Vec<String> = Vec::new();
     while groups.len() < GROUPS_MAX {
@@ -138,7 +136,7 @@ pub fn groups_with_work(store: &dyn Read, org: &str) -> Result<Vec<String>, Fata
     Ok(groups)
 }
 
-/// At most `limit` steps of a list after `after`, the oldest problem first.
+/// Returns at most `limit` steps of a list after `after`, the oldest problem first.
 pub fn stuck_page(
     store: &dyn Read,
     definitions: &Definitions,
@@ -149,7 +147,7 @@ pub fn stuck_page(
     page_within(store, definitions, (org, list), None, (after, limit), at)
 }
 
-/// The same with only the processes in `sight`. The rows of causes and of old work name no process, so there it reads the heads of runs.
+/// Lists the stuck steps of the processes in `sight`. Rows of causes and of old work name no process, so there it reads the heads of runs.
 /// Do not show the cursor of those lists.
 pub(crate) fn page_within(
     store: &dyn Read,

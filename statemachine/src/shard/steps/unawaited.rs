@@ -18,7 +18,7 @@ use crate::store::{Fatal, Read};
 
 /// A run shows this many of its held events.
 const SHOWN_MAX: usize = 20;
-/// Larger data is only in the run's record.
+/// Maximum size of event data that is shown. Larger data is only in the run's record.
 const SHOWN_BYTES_MAX: u64 = 4096;
 
 fn row_key(head: &Head, position: u32) -> Key {

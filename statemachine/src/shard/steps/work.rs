@@ -65,7 +65,7 @@ pub fn work_keys(
     step_keys(store, definitions, caller, (process, &BTreeSet::new()), after, limit)
 }
 
-/// The same for an agent that wants only the steps with these ids. An empty set allows all.
+/// Returns the work keys for an agent that wants only the steps with these ids. An empty set allows all.
 pub(crate) fn step_keys(
     store: &dyn Read,
     definitions: &Definitions,
@@ -117,7 +117,7 @@ pub(crate) fn assigned_to(caller: &Caller) -> impl Iterator<Item = Assigned> {
     groups.chain(read::assignees(caller).map(|own| index::index_form(&own)))
 }
 
-/// `key` must come from [`work_keys`] for the same state.
+/// Builds one item of a work list. `key` must come from [`work_keys`] for the same state.
 pub fn list_item(
     store: &dyn Read,
     definitions: &Definitions,

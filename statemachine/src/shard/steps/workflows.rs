@@ -24,7 +24,6 @@ pub(crate) fn store(
     store.put(Key::Source { org, process, version }.encode(), codec::encode(&source));
 }
 
-/// The workflow of a step in the version of a run.
 pub(crate) fn of_step(store: &dyn Read, head: &Head, step: &str) -> Result<Option<Object>, Fatal> {
     let (org, process) = (head.org.clone(), head.process.clone());
     let key = Key::Workflow { org, process, version: head.version, step: step.to_owned() };

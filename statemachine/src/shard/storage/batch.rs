@@ -4,7 +4,7 @@ use super::keys::Key;
 use super::ranges::timer_at;
 use crate::store::Store;
 
-/// `None` deletes the row.
+/// The rows that a command writes, by key. `None` deletes a row.
 #[derive(Debug, Default)]
 pub struct WriteBatch(pub(crate) Vec<(Vec<u8>, Option<Vec<u8>>)>);
 

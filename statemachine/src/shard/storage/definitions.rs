@@ -31,7 +31,6 @@ impl Definitions {
         self.get(store, &head.org, &head.process, head.version)
     }
 
-    /// The definition of an installed version.
     pub fn get(&self, store: &dyn Read, org: &str, process: &str, version: u32) -> Result<Arc<Definition>, Fatal> {
         let key = Key::Definition { org: org.to_owned(), process: process.to_owned(), version }.encode();
         let cached = self.decoded.lock().unwrap_or_else(PoisonError::into_inner).get(&key).cloned();

@@ -12,7 +12,6 @@ use crate::shard::run::timer::{Timer, timers};
 /// The due time of work items without one: they come last in an inbox.
 pub const NEVER: Timestamp = Timestamp(i64::MAX);
 
-/// The keys of all index rows of a run.
 pub fn rows(head: &Head) -> BTreeSet<Vec<u8>> {
     let mut keys = BTreeSet::new();
     add_run_lists(head, &mut keys);

@@ -59,7 +59,7 @@ macro_rules! rows {
                 }
             }
 
-            /// `None` if the bytes are no key.
+            /// Decodes a key, or returns `None` if the bytes are not one.
             pub fn decode(bytes: &[u8]) -> Option<Self> {
                 let mut reader = Reader(bytes);
                 let key = match reader.byte()? {
@@ -87,7 +87,7 @@ rows! {
     0x06 Plain OutboxDigestsFrom,
     /// `InstalledVersion`.
     0x10 Plain Version { org: String, process: String, version: u32 },
-    /// `Definition`.
+    /// An installed version of a process (`Definition`).
     0x11 Plain Definition { org: String, process: String, version: u32 },
     /// The step's workflow (JSON object); since feature level 2.
     0x12 Plain Workflow { org: String, process: String, version: u32, step: String },
@@ -105,23 +105,23 @@ rows! {
     0x18 Rare ToolRules { org: String, process: String },
     /// `ShardPauses`; since feature level 5.
     0x19 Rare WritePauses { org: String },
-    /// Nothing; a call of this step has met the pause of this scope; since feature level 5.
+    /// An empty row: a call of this step has met the pause of this scope. Since feature level 5.
     0x1a Plain ParkedStep { org: String, scope: String, run: RunId, position: u32 },
     /// The key of the next `ToolCalls` or `Head` that is searched for old calls; since feature level 5.
     0x1e Plain CallBackfill,
     /// The key of the next run that `reindex` reads; since feature level 2.
     0x1f Plain Reindex,
-    /// `Head`.
+    /// A run's current state (`Head`).
     0x20 Plain Head { run: RunId },
-    /// `JournalRow`.
+    /// One change of a run (`JournalRow`).
     0x21 Plain Journal { run: RunId, revision: u64 },
     /// Length of the held event's data (`u64`).
     0x22 Plain Held { run: RunId, name: String, place: Pointer },
     /// `DeletedRun`; the rest of a run that is being deleted.
     0x23 Plain DeletedRun { run: RunId },
-    /// Nothing; a person who has acted on the run.
+    /// An empty row for a person who has acted on the run.
     0x24 Plain Participant { run: RunId, person: String },
-    /// Nothing, or `InputFiles`; the file is deleted with the run, although its journal does not cite it; since feature level 3.
+    /// An empty row, or `InputFiles`: the file is deleted with the run, although its journal does not cite it. Since feature level 3.
     0x25 Plain AttachedFile { run: RunId, file: FileId },
     /// The request id that stands for the business key of an open run (`String`); since feature level 3.
     0x26 Rare RunKey { run: RunId },
@@ -129,7 +129,7 @@ rows! {
     0x27 Rare Readers { run: RunId },
     /// Other names of an approver, or those of the person whose assistant started the run (`Vec<String>`); since feature level 3.
     0x28 Rare Aliases { run: RunId, id: String },
-    /// Nothing; the rules of the process exclude people from approvals; since feature level 3.
+    /// An empty row: the rules of the process exclude people from approvals. Since feature level 3.
     0x29 Rare FourEyes { org: String, process: String },
     /// `Marks`; since feature level 3.
     0x2a Rare ItemMarks { org: String, run: RunId, position: u32 },
@@ -141,29 +141,29 @@ rows! {
     0x2d Rare LostRun { org: String, request: [u8; 16] },
     /// `FollowUp`; since feature level 4.
     0x2e Rare FollowUp { run: RunId },
-    /// Nothing; the run has an open question to this person, or about a work item of theirs; since feature level 4.
+    /// An empty row: the run has an open question to this person, or about a work item of theirs. Since feature level 4.
     0x2f Plain Question { org: String, party: Assigned, run: RunId },
-    /// Nothing; the ready steps of all processes, and of each.
+    /// The index of ready steps, for all processes and for each. Its rows are empty.
     0x30 Queue Ready { org: String, process: Option<String>, place: WorkKey },
-    /// Nothing; the open work items of all processes, and of each.
+    /// The index of open work items, for all processes and for each. Its rows are empty.
     0x31 Queue Item { org: String, assigned: Assigned, process: Option<String>, place: WorkKey },
-    /// Nothing; open work items, the most urgent first.
+    /// The index of open work items, the most urgent first. Its rows are empty.
     0x32 Queue Inbox { org: String, assigned: Assigned, due: Timestamp, place: WorkKey },
-    /// Nothing, or the revision of the first refused call (`u64`); the latest start first.
+    /// The index of runs, the latest start first. A row is empty, or has the revision of the first refused call (`u64`).
     0x40 Plain RunList { org: String, facet: Facet, place: RunsKey },
     /// Run and revision of an entry of the audit log (`(RunId, u64)`).
     0x41 Plain Audit { org: String, place: AuditKey },
-    /// Nothing; ended runs without a legal hold and without an unsettled call.
+    /// The index of ended runs without a legal hold and without an unsettled call. Its rows are empty.
     0x42 Plain Ended { org: String, process: String, at: Timestamp, run: RunId },
-    /// Nothing.
+    /// An empty row: the run has a legal hold.
     0x43 Plain LegalHold { run: RunId },
-    /// Nothing, how often agents failed (`Failures`) or gave the step back (`GiveBacks`), or the place of a request to stop the run.
+    /// The index of stuck steps. A row is empty, or has `Failures`, `GiveBacks`, or the place of a request to stop the run.
     0x44 Queue Stuck { org: String, cause: StuckCause, place: WorkKey },
     /// `Access` that names readers or agents, or that of a process with tools by step; since feature level 3.
     0x45 Plain Limited { org: String, process: String },
     /// The last run that got its `Readers` (`Option<RunsKey>`); since feature level 3.
     0x46 Plain ReaderBackfill { org: String, process: String },
-    /// Nothing; a call that waits for a person, by the time at which it began; since feature level 5.
+    /// An empty row for a call that waits for a person, by the time at which it began. Since feature level 5.
     0x47 Queue UnsettledCall { org: String, process: String, place: WorkKey, number: u32 },
     /// The size of a run's events about tool calls (`u64`); since feature level 5.
     0x48 Rare CallBytes { run: RunId },
@@ -181,45 +181,44 @@ rows! {
     0x4e Plain ActionContext { run: RunId },
     /// The names of those who chose the assignee of a work item (`Vec<String>`); since feature level 5.
     0x4f Rare Choosers { run: RunId, item: u32 },
-    /// Nothing.
+    /// An empty row for a step's timer, by its due time.
     0x50 Queue Timer { at: Timestamp, run: RunId, position: u32, kind: TimerKind },
-    /// Nothing; the next reminder of an open work item.
+    /// An empty row for the next reminder of an open work item.
     0x51 Queue Reminder { at: Timestamp, run: RunId, item: u32 },
-    /// `OperatorReminders`.
+    /// The reminders that operators sent about a work item (`OperatorReminders`).
     0x52 Queue OperatorReminders { run: RunId, item: u32 },
-    /// `RequestRow`.
+    /// A used or reserved request id (`RequestRow`).
     0x60 Plain Request { org: String, id: String },
     /// Attempts up to this number never take effect here (`u64`).
     0x61 Plain Fence { org: String, id: String },
     /// Organization and id of the fence with this number (`(String, String)`).
     0x62 Plain FenceAge { attempt: Attempt },
-    /// `Fences`.
+    /// The `Fences` of one home shard.
     0x63 Plain Fences { home: u16 },
     /// `HomesRow`; since feature level 2.
     0x64 Plain Homes,
     /// The id's present home must free it, up to this `Attempt`; since feature level 2.
     0x65 Plain FreedRequest { org: String, id: String },
-    /// `FileRow`.
+    /// An uploaded file (`FileRow`).
     0x70 Plain File { file: FileId },
-    /// The bytes.
     0x71 Plain FileChunk { file: FileId, index: u32 },
-    /// `IncompleteFile`.
+    /// A file whose upload is not complete (`IncompleteFile`).
     0x72 Plain IncompleteFile { file: FileId },
-    /// Nothing; when the chunks of an incomplete file are deleted.
+    /// An empty row for the time at which the chunks of an incomplete file are deleted.
     0x73 Queue FileExpiry { at: Timestamp, file: FileId },
-    /// Nothing; the run of this shard cites the file, which may be in another shard.
+    /// An empty row: the run of this shard cites the file, which may be in another shard.
     0x74 Plain FileUse { file: FileId, run: RunId },
     /// When it was deleted (`Timestamp`); the store of uploads still has its bytes; since feature level 2.
     0x75 Plain DeletedFile { file: FileId },
-    /// `Notification`.
+    /// A `Notification` for programs that waits to be sent.
     0x80 Queue Outbox { sequence: u64 },
-    /// `Notification` for people.
+    /// A `Notification` for people that waits to be sent.
     0x81 Queue Notice { sequence: u64 },
     /// `LastMessage`; the last message to a receiver of notices.
     0x82 Plain LastMessage { receiver: NoticeReceiver },
     /// `WebhookMessage`; since feature level 3.
     0x83 Queue WebhookMessage { webhook: WebhookId, sequence: u64 },
-    /// Nothing; finds the messages of a run that is deleted; since feature level 3.
+    /// The index that finds the messages of a run that is deleted. Its rows are empty. Since feature level 3.
     0x84 Plain MessageOfRun { run: RunId, webhook: WebhookId, sequence: u64 },
     /// `WebhookQueue`; since feature level 3.
     0x85 Plain WebhookQueue { webhook: WebhookId },
@@ -227,7 +226,7 @@ rows! {
     0x86 Plain Deliveries { webhook: WebhookId, result: DeliveryResult },
     /// `DeliveryCounts`; since feature level 4.
     0x87 Plain DeliveryCounts { webhook: WebhookId },
-    /// `Usage`; counts other rows.
+    /// An organization's `Usage`, which counts other rows.
     0x90 Plain Usage { org: String },
     /// `FigureCursor`; since feature level 2.
     0xa0 Plain FigureCursor { org: String },
@@ -235,7 +234,7 @@ rows! {
     0xa1 Queue Uncounted { org: String, run: RunId },
     /// `Tally`; since feature level 2.
     0xa2 Plain Tally { org: String, process: String, version: u32, day: Timestamp },
-    /// Nothing; runs with a rejection, an escalation or the like; since feature level 2.
+    /// The index of runs with a rejection, an escalation or the like. Its rows are empty. Since feature level 2.
     0xa3 Plain Exception { org: String, process: String, place: RunsKey },
     /// `Days`; since feature level 4.
     0xa4 Plain Days { org: String },
@@ -243,11 +242,11 @@ rows! {
     0xb0 Plain ScheduledTime { org: String, trigger: String, time: Timestamp },
     /// `CounterRow`; since feature level 5, like the next three.
     0xc0 Plain Counter { counter: CounterId },
-    /// `UseRow`.
+    /// One use of a limit's counter (`UseRow`).
     0xc1 Plain CounterUse { id: UseId },
     /// `Hold`; a use whose call may not have been made.
     0xc2 Queue CounterHold { id: UseId },
-    /// Nothing; when a use stops counting.
+    /// An empty row for the time at which a use of a limit stops counting.
     0xc3 Queue CounterExpiry { until: Timestamp, id: UseId },
     /// `Named<LateUse>`, in the shard of its run, until its counter has it; since feature level 6.
     0xc4 Rare LateUse { id: UseId },
@@ -259,20 +258,19 @@ rows! {
     0xd0 Plain CallEntry { run: RunId, revision: u64 },
     /// `ListedCall`, by the revision in which the call began or was refused; since feature level 5.
     0xd1 Plain ListedCall { run: RunId, revision: u64 },
-    /// Nothing; the latest call first; since feature level 5.
+    /// The index of tool calls, the latest first. Its rows are empty. Since feature level 5.
     0xd2 Plain CallList { org: String, facet: CallFacet, place: CallKey },
     /// The audit log keeps the calls of this erased run; since feature level 5. Nothing, or since level 6 one byte if they are anonymous.
     0xd3 Plain ErasedRun { run: RunId },
     /// `SecretsRow`; since feature level 6, like the next two.
     0xd4 Rare CallSecrets { run: RunId, revision: u64 },
-    /// Nothing; a word in the arguments of the run's calls.
+    /// An empty row for a word in the arguments of the run's calls.
     0xd5 Plain CallTerm { run: RunId, term: String },
-    /// The number of those words (`u64`).
+    /// The number of search terms of the run's calls (`u64`).
     0xd6 Rare CallTermCount { run: RunId },
 }
 
 impl Tag {
-    /// The keys of all rows of this kind.
     pub fn all(self) -> Range<Vec<u8>> {
         vec![self as u8]..vec![self as u8 + 1]
     }

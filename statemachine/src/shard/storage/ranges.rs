@@ -101,7 +101,6 @@ pub fn audit_range_before(org: &str, before: AuditKey) -> Range<Vec<u8>> {
     Tag::Audit.prefix().text(org).done()..audit(org, before).done()
 }
 
-/// The entries of the audit log with this time.
 pub fn audit_range_at(org: &str, at: Timestamp) -> Range<Vec<u8>> {
     range(Tag::Audit.prefix().text(org).instant(at), None)
 }
@@ -119,7 +118,6 @@ pub fn ended_until(org: &str, process: &str, at: Timestamp) -> Range<Vec<u8>> {
     process.clone().done()..after_prefix(process.instant(at))
 }
 
-/// The files after `after`.
 pub fn files_after(after: Option<FileId>) -> Range<Vec<u8>> {
     range(Tag::File.prefix(), after.map(|file| Tag::File.prefix().file(file)))
 }

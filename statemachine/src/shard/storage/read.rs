@@ -15,7 +15,7 @@ use crate::shard::run::head::{Assigned, Head};
 use crate::shard::run::journal::Journal;
 use crate::store::{Fatal, Read};
 
-/// At most `limit` notifications of the outbox, oldest first, starting at the sequence number `from`.
+/// Returns at most `limit` notifications of the outbox, oldest first, starting at the sequence number `from`.
 pub fn outbox(store: &dyn Read, from: u64, limit: usize) -> Result<Vec<(u64, Notification)>, Fatal> {
     let rows = store.scan(outbox_range(from), false, limit)?;
     let decode = |(key, value): (Vec<u8>, Vec<u8>)| match Key::decode(&key) {
@@ -25,7 +25,7 @@ pub fn outbox(store: &dyn Read, from: u64, limit: usize) -> Result<Vec<(u64, Not
     rows.into_iter().map(decode).collect()
 }
 
-/// At most `limit` notices for people, oldest first, starting at the sequence number `from`.
+/// Returns at most `limit` notices for people, oldest first, starting at the sequence number `from`.
 pub fn notices(store: &dyn Read, from: u64, limit: usize) -> Result<Vec<(u64, Notification)>, Fatal> {
     let rows = store.scan(notices_range(from), false, limit)?;
     let decode = |(key, value): (Vec<u8>, Vec<u8>)| match Key::decode(&key) {
@@ -35,7 +35,6 @@ pub fn notices(store: &dyn Read, from: u64, limit: usize) -> Result<Vec<(u64, No
     rows.into_iter().map(decode).collect()
 }
 
-/// The last message to each receiver of notices.
 pub fn last_messages(store: &dyn Read) -> Result<BTreeMap<NoticeReceiver, LastMessage>, Fatal> {
     let decode = |(key, value): (Vec<u8>, Vec<u8>)| match Key::decode(&key) {
         Some(Key::LastMessage { receiver }) => Ok((receiver, codec::decode(&value)?)),
@@ -44,7 +43,6 @@ pub fn last_messages(store: &dyn Read) -> Result<BTreeMap<NoticeReceiver, LastMe
     store.scan(Tag::LastMessage.all(), false, usize::MAX)?.into_iter().map(decode).collect()
 }
 
-/// One notification of the outbox.
 pub fn notification(store: &dyn Read, sequence: u64) -> Result<Option<Notification>, Fatal> {
     row(store, &Key::Outbox { sequence })
 }

@@ -45,7 +45,6 @@ pub enum RequestRow {
 pub struct Fences {
     /// All attempts with lower numbers are stale. Their fences may be deleted.
     pub floor: u64,
-    /// Number of fences.
     pub count: u64,
 }
 
@@ -64,7 +63,6 @@ pub struct FileRow {
     pub org: String,
     /// A label, never a path.
     pub file_name: String,
-    /// The MIME type.
     pub content_type: String,
     pub sha256: [u8; 32],
     /// Length of the content.

@@ -65,7 +65,6 @@ pub(crate) fn replace_journal_row(
     Ok(())
 }
 
-/// Deletes rows of an ended run's journal.
 pub fn delete_journal_rows(
     store: &mut dyn Store,
     (org, run): (&str, RunId),

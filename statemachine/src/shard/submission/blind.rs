@@ -39,7 +39,7 @@ fn is_advisory(process: &Process, step: StepIndex) -> bool {
     process.steps[step].work().and_then(|work| work.check.as_ref()).is_some_and(|check| check.advisory)
 }
 
-/// For work that has just completed. Only the id of the run chooses, so the choice says nothing about the verdict.
+/// Decides whether just completed work is a blind sample. Only the run's id chooses, so the choice says nothing about the verdict.
 pub(super) fn draw(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
     if !is_advisory(change.process(), step) {
         return Ok(());
@@ -97,7 +97,7 @@ pub fn of_run(store: &dyn Read, definitions: &Definitions, run: RunId) -> Result
     hidden(&head, &definitions.of(store, &head)?.process, &Journal::new(store, run))
 }
 
-/// For a run view, or the result of `claim`.
+/// Removes the hidden verdicts from a run view, or from the result of `claim`.
 pub fn hide_in_view(hidden: &[Hidden], view: &mut Value) {
     fn field<'a>(value: &'a mut Value, name: &str) -> Option<&'a mut Value> {
         if let Value::Object(fields) = value { fields.get_mut(name) } else { None }

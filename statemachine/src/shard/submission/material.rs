@@ -14,7 +14,7 @@ use crate::store::{Fatal, Read};
 /// The run that submitted work belongs to, and the questions about it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Material {
-    /// Those of the step.
+    /// The step's instructions.
     pub instructions: String,
     /// The process document's body.
     pub body: String,

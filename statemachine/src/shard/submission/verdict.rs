@@ -12,7 +12,7 @@ use quorate_views::record::{self, CheckAnswer};
 pub enum CheckResult {
     Pass,
     Fail,
-    /// A person decides.
+    /// The model is unsure, so a person decides.
     Unsure,
     /// The evaluator did not answer all questions.
     Error,
@@ -91,7 +91,7 @@ impl Judged {
     }
 }
 
-/// `None` if an answer is missing or does not fit its question.
+/// Judges each question of a check. `None` if an answer is missing or does not fit its question.
 fn judge_all(questions: &[Question], evaluation: &Evaluation) -> Option<Vec<Judged>> {
     let answers = evaluation.answers.as_ref().filter(|answers| answers.len() == questions.len())?;
     let judged = questions.iter().zip(answers);

@@ -19,7 +19,7 @@ pub fn count(state: &dyn Read, at: Timestamp, limit: usize) -> Result<usize, Fat
     Ok(state.scan(timer_range(at), false, limit)?.len())
 }
 
-/// Like [`query::answer`], as if the due timers of the listed runs had fired.
+/// Answers a query like [`query::answer`], as if the due timers of the listed runs had fired.
 pub fn answer(state: &dyn Read, definitions: &Definitions, at: Timestamp, query: &Query) -> Result<QueryAnswer, Fatal> {
     let before = query::answer(state, definitions, at, query)?;
     let (mut copy, mut fired) = (Overlay::new(state), 0);

@@ -22,7 +22,7 @@ use crate::store::Fatal;
 #[derive(Clone, Debug)]
 pub struct ForeignObject {
     pub announcement: Announcement,
-    /// `None` if its content is not readable.
+    /// When the object was created, or `None` if its content is not readable.
     pub at: Option<Timestamp>,
 }
 
@@ -46,7 +46,7 @@ impl ForeignCall {
         waivers::store(change, self.objects.into_iter().map(waiver).collect(), &[])
     }
 
-    /// It must be the first event of the change. Returns the question about the call.
+    /// Records the other cluster's call, and returns the question about it. This must be the first event of the change.
     pub(crate) fn record(self, change: &mut Change, mut new: NewCall) -> Result<Question, Fatal> {
         let at = self.at.map_or(change.at, |at| at.min(change.at));
         let rule = new.rule.get_or_insert_default();

@@ -21,7 +21,7 @@ use crate::store::{Fatal, Read, Store};
 
 /// A tick stops after the step that brings it to this many calls, so that it does not block the shard.
 pub const CALLS_PER_TICK: usize = 200;
-/// Then it reads this many runs, or stops after the one that brings it to this many bytes of journals.
+/// Maximum number of runs that one tick reads. It also stops after the run that reaches the size limit below.
 const RUNS_PER_TICK: usize = 500;
 const BYTES_PER_TICK: usize = 1 << 20;
 

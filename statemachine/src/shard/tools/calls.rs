@@ -30,7 +30,7 @@ pub(crate) const WHOLE_CLAIM: Try = Try { number: 0, is_program: true };
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallRow {
     pub(crate) tool: String,
-    /// The same for two calls that differ at most in the free arguments beside bound ones.
+    /// An id that is equal for two calls that differ at most in the free arguments beside bound ones.
     pub(crate) identity: String,
     /// Tells the idempotency keys of such calls apart.
     pub(crate) effect: u32,
@@ -51,11 +51,11 @@ pub struct CallRow {
     pub(crate) details: CallDetails,
 }
 
-/// Since feature level 5.
+/// The details of a call, stored since feature level 5.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct CallDetails {
-    /// The same for two calls with the same arguments, whatever the bindings say.
+    /// A digest that is equal for two calls with the same arguments, whatever the bindings say.
     pub(crate) digest: String,
     pub(crate) at: Timestamp,
     pub(crate) kind: CallKind,
@@ -91,7 +91,7 @@ pub(crate) enum CallKind {
     Read,
 }
 
-/// The same for all claims of a step until it completes, or until a person returns it.
+/// A round of work on a step. All its claims share it until the step completes, or until a person returns it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Round {
     pub(super) completions: u64,
@@ -166,7 +166,7 @@ impl CallRow {
         format!("{}-{}", self.identity, self.effect)
     }
 
-    /// Compares like [`key`](Self::key).
+    /// Returns the parts of [`key`](Self::key), which compare as the key does.
     pub(crate) fn key_parts(&self) -> (&str, u32) {
         (&self.identity, self.effect)
     }
@@ -213,7 +213,7 @@ impl Calls {
         Self::of_step(store, run, position)?.or_past(store, number)
     }
 
-    /// These calls, or the past ones that include the one with this number.
+    /// Returns these calls, or the past ones that include the one with this number.
     pub(crate) fn or_past(self, store: &dyn Read, number: u32) -> Result<Self, Fatal> {
         if number > self.offset {
             return Ok(self);
@@ -242,7 +242,7 @@ impl Calls {
         Self { offset: self.last_number(), ..Self::empty(self.run, self.position, true) }
     }
 
-    /// With what the change has stored so far. The calls have their details exactly from feature level 5 on.
+    /// Returns a step's calls, including what the change has stored so far. They have their details exactly from feature level 5 on.
     pub(crate) fn in_change(change: &Change, step: StepIndex) -> Result<Self, Fatal> {
         let mut calls = Self::with_written(Facts::of(change), position(step)?)?;
         if !calls.has_details && read::feature_level(change.store)? >= FeatureLevels::OUTCOMES {

@@ -21,7 +21,7 @@ use crate::shard::run::gates::Facts;
 use crate::shard::storage::read;
 use crate::store::Fatal;
 
-/// In all attempts of a step, also those that no longer count.
+/// Maximum number of calls in all attempts of a step, including those that no longer count.
 pub(crate) const CALLS_MAX: usize = 1000;
 
 pub(crate) enum Permission {
@@ -115,7 +115,7 @@ fn refused_in_claim(change: &Change, calls: &Calls) -> Result<BTreeSet<String>, 
     Ok(digests)
 }
 
-/// `None` if the section `actions` leaves the call to the section `tools`.
+/// Judges a call by the section `actions`. `None` if that leaves the call to the section `tools`.
 fn of_action_tool(
     change: &Change,
     rules: &ToolRules,

@@ -15,11 +15,11 @@ use crate::shard::run::data::{hex, value_bytes};
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
-/// Of the values that one call keeps.
+/// Maximum size of the argument values that one call keeps.
 const ARGUMENTS_BYTES_MAX: u64 = 8 * 1024;
 pub(crate) const ACTION_BYTES_MAX: u64 = 64 * 1024;
 const RESULT_BYTES_MAX: usize = 4 * 1024;
-/// Of a result that a repeat can get.
+/// Maximum size of a result that a repeated call can get.
 const REPEATED_BYTES_MAX: usize = 64 * 1024;
 const IDENTITY_BYTES: usize = 16;
 
@@ -120,7 +120,6 @@ fn hash_arguments(run: RunId, bytes_max: Option<u64>, call: &mut ToolCall) {
     }
 }
 
-/// For a message or a list.
 pub(crate) fn shortened(mut result: CallResult) -> CallResult {
     cut(&mut result, RESULT_BYTES_MAX);
     result

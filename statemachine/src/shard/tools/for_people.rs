@@ -28,7 +28,7 @@ use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
-/// In the answer about one run.
+/// Maximum number of calls in the answer about one run.
 const CALLS_MAX: usize = 100;
 
 /// The unsettled calls of a run, and then its latest ones. `only` is the step id and the number of one call.
@@ -86,7 +86,7 @@ pub(crate) fn at_place(
     shown.map(|call| Ok(context.masked(call?).into())).collect()
 }
 
-/// For a change in a timeline.
+/// Adds the display rules of tools to the call events of a timeline's change.
 pub(crate) fn add_displays(rules: &ToolRules, change: &mut Object) {
     let Some(Value::Array(events)) = change.get_mut(views::Change::EVENTS) else { return };
     for event in events {
@@ -106,7 +106,7 @@ pub(crate) fn display(rules: &ToolRules, step: &str, tool: &str) -> Option<CallD
 }
 
 struct Context<'a> {
-    /// It is only read.
+    /// The opened run. It is only read.
     change: Change<'a>,
     rules: RunRules,
     secrets: Secrets,
@@ -179,7 +179,7 @@ impl<'a> Context<'a> {
         })
     }
 
-    /// Those of the answers that the reader may not give, each with the reason.
+    /// Returns the answers that the reader may not give, each with the reason.
     fn refused(
         &self,
         pending: &PendingQuestion,

@@ -22,7 +22,7 @@ use crate::shard::actions::secrets::{MASK, overlaps, replace_below};
 use crate::shard::storage::keys::{Key, Tag};
 use crate::store::{Fatal, Read};
 
-/// A shorter secret would mask unrelated words.
+/// Minimum length of a secret whose echoes are masked. A shorter one would mask unrelated words.
 const ECHO_CHARS_MIN: usize = 4;
 /// Results and messages cut long values. So this much of a secret's start counts as an echo.
 const ECHO_START_BYTES: usize = 24;
@@ -38,7 +38,7 @@ const USER_DATA: [&str; 7] = ["arguments", "rule", "tools", "definition", "defin
 /// The secrets in the calls of one change. In the first change of a run, they are those in the inputs of a held call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecretsRow {
-    /// By tool.
+    /// The pointers of secret arguments, by tool.
     pub(crate) pointers: BTreeMap<String, Vec<String>>,
     pub(crate) texts: Vec<String>,
     /// The definition of a held call's tool comes with its proposal. Until then, all its arguments count as secret.
@@ -78,7 +78,7 @@ pub fn held_call(inputs: &Object) -> Option<(&str, &Object)> {
 /// The secrets of one run, each with the revision that has brought it.
 #[derive(Default)]
 pub struct Secrets {
-    /// By tool.
+    /// The pointers of secret arguments by tool, each with the revision that recorded it.
     pointers: BTreeMap<String, BTreeMap<String, u64>>,
     echoes: BTreeMap<String, u64>,
     /// The inputs of a held call have its arguments, and its outputs have the tool's answer.
@@ -90,7 +90,7 @@ impl Secrets {
         Self::from_rows(store, range(Tag::CallSecrets.prefix().run(run), None))
     }
 
-    /// Enough for [`Self::hide_in_inputs`].
+    /// Reads only the secrets that [`Self::hide_in_inputs`] needs.
     pub(crate) fn of_inputs(store: &dyn Read, run: RunId) -> Result<Self, Fatal> {
         let key = |revision| Key::CallSecrets { run, revision }.encode();
         Self::from_rows(store, key(1)..key(2))
@@ -123,7 +123,7 @@ impl Secrets {
         Ok(secrets)
     }
 
-    /// For a view that masks the arguments of this tool by its rule alone.
+    /// Drops this tool's pointers, for a view that masks its arguments by its rule alone.
     #[must_use]
     pub(crate) fn except_arguments_of(mut self, tool: Option<&str>) -> Self {
         if let Some(pointers) = tool.and_then(|tool| self.pointers.get_mut(tool)) {
@@ -132,12 +132,12 @@ impl Secrets {
         self
     }
 
-    /// For any view of the run, or of its calls. An object whose `arguments` it masks gets their pointers in `secrets`.
+    /// Masks the secrets in any view of the run or its calls. An object whose `arguments` are masked gets their pointers in `secrets`.
     pub fn hide(&self, view: &mut Object) {
         self.hide_until(u64::MAX, view);
     }
 
-    /// The same with only the secrets up to a revision, so that the result never changes.
+    /// Masks only the secrets recorded up to a revision, so that the result never changes.
     pub fn hide_until(&self, revision: u64, view: &mut Object) {
         if self.pointers.is_empty() {
             return;
@@ -200,7 +200,7 @@ impl Secrets {
         masked
     }
 
-    /// For a failed check, or a correction.
+    /// Whether a failed check, or a correction, is about a secret argument.
     fn is_about_secret(&self, revision: u64, fields: &Object) -> bool {
         let Some(pattern) = fields.get("pointer").and_then(Value::as_str) else { return false };
         let mut pointers = self.of_tool(fields).into_iter().flatten();

@@ -92,7 +92,7 @@ pub(crate) fn after_change(change: &mut Change, before: &Head) -> Result<(), Fat
     Ok(())
 }
 
-/// For a step that is ready again because its claim has ended. Returns whether it goes to people instead.
+/// Handles the calls of a step that is ready again because its claim has ended. Returns whether it goes to people instead.
 pub(crate) fn after_claim(change: &mut Change, step: StepIndex) -> Result<bool, Fatal> {
     debug_assert_eq!(change.head.steps[step].state, Some(StepState::Ready), "the claim has not ended");
     let mut calls = Calls::in_change(change, step)?;
@@ -108,7 +108,7 @@ pub(crate) fn after_claim(change: &mut Change, step: StepIndex) -> Result<bool, 
     ask(change, step, Question::UnknownCall { call, tool }).map(|()| true)
 }
 
-/// For a step whose gate has opened again. The block has dropped its escalation and its [`Round`], so agents would repeat the calls that
+/// Handles a step whose gate has reopened. The block dropped its escalation and its [`Round`], so agents would repeat the calls that
 /// it has made since its last completion. If there are any, a person gets the step.
 pub(crate) fn after_block(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
     if read::feature_level(change.store)? < FeatureLevels::REOPENED_CALLS {
@@ -175,7 +175,7 @@ pub(super) fn rules_changed(store: &mut dyn Store, org: &str, process: &str, old
     set(Key::Limited { org, process }, is_limited.then(|| codec::encode(access)));
 }
 
-/// For a run that is deleted.
+/// Deletes the rows about the calls and actions of a run that is deleted.
 pub(crate) fn forget_run(store: &mut dyn Store, run: RunId) -> Result<(), Fatal> {
     let has_plan = store.get(&Key::Plan { run }.encode())?.is_some();
     let of_plan = [Tag::Plan, Tag::Action, Tag::ActionNumber, Tag::PastCalls].into_iter().filter(|_| has_plan);

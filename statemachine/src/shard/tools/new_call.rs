@@ -14,14 +14,14 @@ pub(crate) struct NewCall {
     pub(crate) calls: Calls,
     pub(crate) row: CallRow,
     pub(crate) call: ToolCall,
-    /// For auditors.
+    /// The rule that allowed the call, recorded for auditors.
     pub(crate) rule: Option<RecordedRule>,
     /// Whether a person has approved its action.
     pub(crate) is_approved: bool,
 }
 
 impl NewCall {
-    /// Returns its number. With a `reference`, a person has made it already.
+    /// Records the call, and returns its number. With a `reference`, a person has made it already.
     pub(crate) fn record(self, change: &mut Change, reference: Option<String>) -> Result<u32, Fatal> {
         let Self { mut calls, mut row, call, rule, is_approved: _ } = self;
         let is_next_action = row.details.action.is_some() && calls.of_action(row.details.action).next().is_none();

@@ -8,7 +8,7 @@ use quorate_views::Fields;
 /// A rule that actions break.
 pub(crate) struct Violation {
     pub(crate) text: String,
-    /// Without pointers, where that is possible.
+    /// The violation in words for people, without pointers where possible.
     pub(crate) for_people: String,
     /// The parts of a check of `require`.
     pub(crate) details: Reason,

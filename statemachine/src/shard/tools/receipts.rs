@@ -148,7 +148,7 @@ fn stored_statement(
     statement(facts, &rules::get(store, &head.org, &head.process)?, position as StepIndex, tool)
 }
 
-/// `None` if the bindings ask for no receipt or name other tools, or if an approval is missing.
+/// Returns what a receipt states. `None` if the bindings ask for no receipt or name other tools, or if an approval is missing.
 fn statement(facts: Facts<'_>, rules: &RunRules, step: StepIndex, tool: Option<&str>) -> Result<Option<Object>, Fatal> {
     let Facts { process, head, .. } = facts;
     let id = &process.steps[step].id;

@@ -16,11 +16,11 @@ use crate::shard::run::head::StepHead;
 pub(super) enum Plan {
     /// Make the call, with the key of these parts.
     Make { identity: String, effect: u32 },
-    /// The same call has a result.
+    /// An equal earlier call, with this number, has a result.
     Repeat(u32),
-    /// The same call has no outcome.
+    /// An equal earlier call, with this number, has no outcome.
     Unsettled(u32),
-    /// That call has the same bound arguments and other free ones. Nobody can tell whether this one repeats it.
+    /// The earlier call with this number has the same bound arguments and other free ones. Nobody can tell whether this one repeats it.
     Ambiguous(u32),
 }
 

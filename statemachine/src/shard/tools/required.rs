@@ -20,7 +20,7 @@ pub(crate) fn issues(change: &Change, step: StepIndex) -> Result<Vec<String>, Fa
     Ok(tools.into_iter().map(issue).collect())
 }
 
-/// For a step that has just completed.
+/// Records the restricted tools that a just completed step has not called successfully.
 pub(crate) fn record_omitted(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
     if read::feature_level(change.store)? < FeatureLevels::OUTCOMES {
         return Ok(());

@@ -7,7 +7,7 @@ use crate::shard::storage::keys::Key;
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
-/// Beyond this, a run records no more reads and refusals, and only the start of each result.
+/// The size in MiB beyond which a run records no more reads and refusals, and only the start of each result.
 pub(crate) const MIB_MAX: u64 = 8;
 
 fn bytes(store: &dyn Read, run: RunId) -> Result<u64, Fatal> {

@@ -20,7 +20,7 @@ impl CallRow {
         }
     }
 
-    /// `revision` has the event with the news.
+    /// Updates the call with this news, whose event is in `revision`.
     pub(crate) fn learn(&mut self, news: CallNews, revision: u64) {
         let before = self.state();
         match news {
@@ -49,7 +49,7 @@ impl CallRow {
         debug_assert_eq!(self.state(), before.after(news), "the row of a call differs from its state");
     }
 
-    /// For a new row. Its one event both begins the call and has its result.
+    /// Marks a new row as made by hand. Its one event both begins the call and has its result.
     pub(crate) fn mark_made_by_hand(&mut self) {
         self.details.confirmed = Some(self.begun);
         self.details.seen_in = None;

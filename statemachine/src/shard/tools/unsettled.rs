@@ -101,7 +101,6 @@ pub(crate) fn update_retention(store: &dyn Read, head: &Head, writes: &mut Write
     Ok(())
 }
 
-/// Only of the steps that have any.
 pub(crate) fn calls_of_run(store: &dyn Read, head: &Head) -> Result<Vec<Calls>, Fatal> {
     let mut found = Vec::new();
     for position in (0..).take(head.steps.len()) {

@@ -190,7 +190,7 @@ fn restore_outcomes(calls: &mut Calls, position: u32, revision: u64, journal: &J
     Ok(())
 }
 
-/// As they were at `revision`, so that a repeated claim gets the same list.
+/// Adds the step's earlier calls to a claim, as they were at `revision`, so that a repeated claim gets the same list.
 fn add_earlier_calls(
     extensions: &mut Extensions,
     calls: &Calls,

@@ -9,7 +9,7 @@ use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Row, Store};
 
-/// For each webhook and result.
+/// Maximum number of stored deliveries for each webhook and result.
 pub const DELIVERIES_MAX: usize = 10;
 
 /// The deliveries of one webhook with one result.

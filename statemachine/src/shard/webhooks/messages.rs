@@ -76,7 +76,7 @@ fn messages(change: &Change, key: Option<String>, known_items: u32) -> Vec<Webho
     messages
 }
 
-/// The same for each attempt. It covers the run and the time, because a restored shard gives out sequence numbers again.
+/// Returns a message's id, equal for each attempt. It covers the run and the time, because a restored shard reuses sequence numbers.
 pub fn id(webhook: &str, sequence: u64, message: &WebhookMessage) -> String {
     let digest = Sha256::digest(format!("{webhook} {sequence} {} {}", message.run, message.at.0));
     format!("msg_{}", hex(&digest[..12]))

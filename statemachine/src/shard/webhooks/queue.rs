@@ -42,7 +42,7 @@ pub fn with_messages(store: &dyn Read) -> Result<Vec<WebhookId>, Fatal> {
     }
 }
 
-/// At most `limit` messages, starting at a sequence number.
+/// Returns at most `limit` messages, starting at a sequence number.
 pub fn waiting(
     store: &dyn Read,
     webhook: &WebhookId,

@@ -16,18 +16,18 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::time::{Instant, sleep};
 
 const FOLDER_VARIABLE: &str = "QUORATE_TOOL_LOGINS";
-/// Longer than the refresh of another process.
+/// Time limit for getting the file's lock. It is longer than a token refresh by another process.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(45);
 const LOCK_INTERVAL: Duration = Duration::from_millis(25);
 
 #[derive(Deserialize, Serialize)]
 pub struct Saved {
-    /// As it was at the sign-in, so that a tool server cannot send the refresh token elsewhere.
+    /// The provider's metadata as of the sign-in, so that a tool server cannot send the refresh token elsewhere.
     pub provider: AuthorizationMetadata,
     /// The resource indicator of RFC 8707.
     pub resource: String,
     pub client_secret: Option<String>,
-    /// Has no tokens once the provider has rejected the refresh token.
+    /// The credentials. They have no tokens once the provider has rejected the refresh token.
     pub credentials: StoredCredentials,
 }
 
@@ -64,7 +64,7 @@ impl Saved {
     }
 }
 
-/// Has no path if no variable names a folder.
+/// The file of a saved login. It has no path if no variable names a folder.
 pub struct LoginFile(Option<PathBuf>);
 
 /// Dropping it, or the end of the process, releases the lock.
@@ -109,7 +109,7 @@ impl LoginFile {
         Self(folder().map(|folder| folder.join(format!("{name}-{hash}.json"))))
     }
 
-    /// `None` if there is no such file.
+    /// Reads the saved login, or returns `None` if there is no such file.
     pub async fn read(&self) -> anyhow::Result<Option<Saved>> {
         let Some(path) = &self.0 else { return Ok(None) };
         // A service may be unable to enter its home folder. That must not stop servers without a login.

@@ -16,10 +16,10 @@ const CLIENT_NAME: &str = "Quorate gateway";
 const OFFLINE_ACCESS: &str = "offline_access";
 
 pub struct ClientOptions {
-    /// Without one, the client registers itself.
+    /// The OAuth client id. Without one, the client registers itself.
     pub id: Option<String>,
     pub secret: Option<String>,
-    /// If it is empty, the tool server names them.
+    /// The scopes to ask for. If there are none, the tool server names them.
     pub scopes: Vec<String>,
     pub redirect_uri: String,
 }
@@ -45,7 +45,7 @@ fn parameter(url: &Url, name: &str) -> Option<String> {
     url.query_pairs().find(|(key, _)| key == name).map(|(_, value)| value.into_owned())
 }
 
-/// That scope, if the provider offers it. Without it, a refresh token can end with the person's session.
+/// Returns the scope `offline_access`, if the provider offers it. Without it, a refresh token can end with the person's session.
 pub(super) fn offline_access(provider: &AuthorizationMetadata) -> Option<String> {
     provider.scopes_supported.iter().flatten().find(|scope| *scope == OFFLINE_ACCESS).cloned()
 }

@@ -28,7 +28,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// After this time, a request goes on with the previous token.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// `None` if nobody has signed in, as at a server that needs no token.
+/// An access token, or `None` if nobody has signed in, as at a server that needs no token.
 type AccessToken = Result<Option<String>, String>;
 
 pub struct Login {
@@ -100,7 +100,7 @@ impl Login {
         self.last_token()
     }
 
-    /// Without a refresh.
+    /// Returns the last token without refreshing it.
     pub(super) fn last_token(&self) -> AccessToken {
         self.state().token.clone()
     }

@@ -27,7 +27,7 @@ impl Provider {
         Self { server_url: server_url.to_owned(), http: http.clone() }
     }
 
-    /// It puts the tokens that it gets into `store`.
+    /// Returns an OAuth client that puts the tokens that it gets into `store`.
     pub async fn manager(&self, store: &InMemoryCredentialStore) -> anyhow::Result<AuthorizationManager> {
         let http = Arc::new(self.clone());
         let mut manager = AuthorizationManager::new_with_oauth_http_client(&self.server_url, http).await?;
@@ -63,7 +63,7 @@ impl Provider {
         Ok(())
     }
 
-    /// Only a tool server without TLS may name a provider without TLS.
+    /// Refuses a provider without TLS, unless the tool server has none either.
     pub fn check_scheme(&self, url: &Url) -> anyhow::Result<()> {
         let is_allowed = url.scheme() == "https" || url.scheme() == Url::parse(&self.server_url)?.scheme();
         ensure!(is_allowed, "the provider {} must use HTTPS", url.origin().ascii_serialization());

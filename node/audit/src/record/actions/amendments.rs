@@ -53,7 +53,7 @@ impl Actions {
 }
 
 impl Action {
-    /// The same call, not made yet.
+    /// Returns a copy of this action in the state before its call was made.
     fn proposal(&self) -> Self {
         Self { is_begun: false, is_skipped: false, results: Vec::new(), ..self.clone() }
     }

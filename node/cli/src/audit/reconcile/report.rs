@@ -5,7 +5,7 @@ use quorate_audit::reconcile::{Finding, Kind, Report, StatementSummary, place};
 use crate::audit::signed_file::{print_signer, print_unchecked};
 use crate::output::terminal::line;
 
-/// Of a kind that needs no action, people see this many findings.
+/// Maximum number of findings shown for a kind that needs no action.
 const SHOWN_MAX: usize = 10;
 
 fn heading(kind: Kind) -> &'static str {

@@ -18,7 +18,7 @@ use crate::output::suggestion::suggest;
 use crate::runs::escalations::run_id;
 use crate::runs::settle::{Answer, SettleOptions, settle_several, unsettled};
 
-/// Like `audit reconcile`, with the server's present log and the default options. It prints the report.
+/// Runs `audit reconcile` with the server's current log and the default options, and prints the report.
 pub(crate) async fn compare_with_server(client: &Client, statements: &[PathBuf]) -> anyhow::Result<Report> {
     println!("Comparing the statement with the audit log.");
     let log = std::env::temp_dir().join(format!("quorate-log-{}.jsonl", uuid::Uuid::new_v4()));

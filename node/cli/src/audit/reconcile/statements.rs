@@ -23,7 +23,7 @@ pub(super) fn read(paths: &[PathBuf], args: &StatementArgs) -> anyhow::Result<Le
     Ok(ledger)
 }
 
-/// Before anything is read.
+/// Checks the list of statement files before any is read.
 fn check_files(paths: &[PathBuf]) -> anyhow::Result<()> {
     let mut seen = BTreeSet::new();
     let mut bytes = 0;

@@ -12,9 +12,9 @@ use crate::output::terminal::plain;
 
 const DEVICE_CODE: &str = "urn:ietf:params:oauth:grant-type:device_code";
 const INTERVAL_S: u64 = 5;
-/// An issuer that asks for a longer pause gets this one.
+/// The longest polling interval, even if the issuer asks for more.
 const INTERVAL_S_MAX: u64 = 60;
-/// Codes are valid for minutes.
+/// The longest lifetime of a device code that is accepted. Codes are valid for minutes.
 const CODE_S_MAX: u64 = 3600;
 
 /// The metadata of an issuer (RFC 8414).

@@ -27,13 +27,13 @@ pub(crate) struct Logins {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Login {
-    /// Administration URL.
+    /// The URL of the administration API.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) admin: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ca_file: Option<PathBuf>,
     pub(super) access_token: String,
-    /// In seconds since 1970. `None`: the issuer has not said it.
+    /// The expiry in seconds since 1970, or `None` if the issuer did not state it.
     pub(super) expires_at: Option<u64>,
     pub(super) refresh: Option<Refresh>,
 }
@@ -55,7 +55,7 @@ impl Lock {
 }
 
 impl Logins {
-    /// Without a file, there are none.
+    /// Reads the saved logins. Without a file, there are none.
     pub(crate) fn read() -> anyhow::Result<Self> {
         let Some(path) = folder().map(|folder| folder.join(FILE)) else { return Ok(Self::default()) };
         let text = match std::fs::read(&path) {
@@ -66,7 +66,7 @@ impl Logins {
             .with_context(|| format!("{} is damaged; delete it and sign in again", path.display()))
     }
 
-    /// Returns the path of the file.
+    /// Saves the logins, and returns the path of the file.
     pub(super) fn write(&self, _: &Lock) -> anyhow::Result<PathBuf> {
         let path = folder().context("the variable HOME is not set")?.join(FILE);
         replace_private(&path, self)?;
@@ -143,7 +143,7 @@ pub(super) fn now() -> u64 {
     u64::try_from(system_time().0 / 1000).unwrap_or_default()
 }
 
-/// As other programs: `$XDG_CONFIG_HOME`, or `.config` in the home folder.
+/// Returns our folder in `$XDG_CONFIG_HOME`, or else in `~/.config`.
 fn folder() -> Option<PathBuf> {
     let variable = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
     let configuration = variable("XDG_CONFIG_HOME").or_else(|| Some(variable("HOME")?.join(".config")));

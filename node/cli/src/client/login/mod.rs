@@ -64,7 +64,7 @@ pub struct Logout {
     server: Option<String>,
 }
 
-/// RFC 9728.
+/// The metadata of a protected resource (RFC 9728).
 #[derive(Deserialize)]
 struct Metadata {
     resource: String,

@@ -27,7 +27,7 @@ pub(super) struct Attempts<'a> {
     pub(super) repeats: u32,
 }
 
-/// By the name of a field: what is compared, and what is shown.
+/// The compared text and the shown text of each field, by field name.
 type Parts = BTreeMap<String, (String, String)>;
 
 impl Attempts<'_> {

@@ -22,7 +22,7 @@ const INDEX: &str = "index.json";
 const LINES: &str = "cases.jsonl";
 const FILES: &str = "files";
 const FORMAT: u32 = 1;
-/// Progress is shown after so many pages.
+/// The number of pages after which progress is shown.
 const PAGES_PER_LINE: u32 = 25;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -31,9 +31,9 @@ pub(super) struct Index {
     format: u32,
     pub(super) process: String,
     pub(super) step: String,
-    /// That of the folder's `PROCESS.md`.
+    /// The version of the folder's `PROCESS.md`.
     pub(super) version: u32,
-    /// `None` until the export is complete.
+    /// When the export was completed, or `None` until then.
     saved_at: Option<String>,
     /// Reveals a copy that was cut off.
     pub(super) cases: u64,
@@ -69,7 +69,7 @@ pub(super) fn check_step(process: &Process, step: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// For the data of runs. Refuses a folder with the user's files, which has no `marker`.
+/// Creates a private folder for run data. Refuses a folder with the user's files, which has no `marker`.
 pub(super) fn create_folder(folder: &Path, marker: &str) -> anyhow::Result<()> {
     DirBuilder::new()
         .recursive(true)
@@ -113,7 +113,7 @@ impl Cases {
         }))
     }
 
-    /// `None` for anything but an id, so that a case cannot name another file of this machine.
+    /// Returns the path of a saved file. `None` for anything but a file id, so that a case cannot name another file of this machine.
     pub(super) fn path_of(folder: &Path, file: &Object) -> Option<PathBuf> {
         Some(folder.join(FILES).join(text(file, "id")?.parse::<FileId>().ok()?.to_string()))
     }

@@ -93,7 +93,7 @@ pub(super) struct Backtest {
 struct Setup {
     draft: Draft,
     not_tested: Vec<String>,
-    /// The same for two commands with the same results.
+    /// A fingerprint that is equal for two commands with the same results.
     fingerprint: String,
 }
 

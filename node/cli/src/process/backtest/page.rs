@@ -30,7 +30,7 @@ struct Head<'a> {
 #[derive(Template)]
 #[template(path = "backtest_case.html")]
 struct Sheet<'a> {
-    /// For the first case of a section.
+    /// The section's heading, set only for its first case.
     heading: Option<&'a str>,
     is_open: bool,
     case: &'a Compared,

@@ -16,7 +16,7 @@ use quorate_worker::{Replay, Replayed};
 
 use super::cases::{objects, parse, text};
 
-/// Of a value in the report. The comparison uses all of it.
+/// Maximum length of a value in the report. The comparison uses the whole value.
 pub(super) const SHOWN_MAX: usize = 2000;
 
 /// Answers from the journal of a case, and keeps what a try has done.
@@ -36,7 +36,7 @@ pub(super) struct Log {
     pub(super) writes: Vec<(ToolCall, Replayed)>,
     /// The proposals of the present try, with their repeats.
     proposed: Vec<(ToolCall, Try, CallOutcome)>,
-    /// The actions that they would be, with their numbers.
+    /// The actions that the proposed calls would become, with their numbers.
     pub(super) actions: Vec<(u32, ToolCall)>,
     /// The numbers of the proposals that were taken back.
     withdrawn: BTreeSet<u32>,

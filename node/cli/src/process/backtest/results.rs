@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::cases::create_folder;
 
 const LINES: &str = "results.jsonl";
-/// Has the fingerprint of the command that has not finished.
+/// The file that holds the fingerprint of an unfinished command.
 const UNFINISHED: &str = "unfinished";
 
 /// What people made of the recorded result.
@@ -37,10 +37,10 @@ pub(super) struct Compared {
     pub(super) decided_in: Option<String>,
     pub(super) note: Option<String>,
     pub(super) fields: Vec<Field>,
-    /// Before and now. They are not compared.
+    /// The summaries from before and from now. They are not compared.
     pub(super) summaries: [String; 2],
     pub(super) escalation: Option<String>,
-    /// In any repeat.
+    /// Whether any repeat of the case was escalated.
     pub(super) is_ever_escalated: bool,
     pub(super) gate_refusals: Vec<String>,
     pub(super) tool_refusals: Vec<String>,

@@ -12,12 +12,12 @@ use super::cases::Cases;
 use super::results::{Compared, Decision, Field};
 use crate::output::terminal::{line, table};
 
-/// For each field. The files have all cases.
+/// Maximum number of examples for each field. The files have all cases.
 const EXAMPLES_MAX: usize = 3;
 const VALUE_MAX: usize = 30;
-/// Different reasons for escalations. The files have all.
+/// Maximum number of different escalation reasons shown. The files have all.
 const REASONS_MAX: usize = 5;
-/// Stands for a field in the list of changes.
+/// The name under which escalations appear among the changed fields.
 const ESCALATED: &str = "escalated";
 pub(super) const NOT_WRONG: &str =
     "A changed result is not thereby wrong, and an unchanged one is not thereby right. Read the cases.";
@@ -43,7 +43,7 @@ fn percent(text: &str) -> Result<f64, &'static str> {
     number.filter(|number| (0.0..=100.0).contains(number)).ok_or("must be a percentage from 0 to 100, such as 2.5")
 }
 
-/// One value for each decision.
+/// One value for each decision that people made about the cases.
 #[derive(Default, Serialize)]
 pub(super) struct ByDecision<T> {
     pub(super) approved: T,
@@ -64,14 +64,14 @@ impl<T> ByDecision<T> {
 #[derive(Clone, Copy, Default, Serialize)]
 struct Group {
     cases: u64,
-    /// With the escalated ones.
+    /// The number of changed cases, including the escalated ones.
     changed: u64,
-    /// Those with a result that has a field to compare.
+    /// The number of cases whose result has a field to compare.
     #[serde(skip)]
     compared: u64,
 }
 
-/// Those of `--json`.
+/// The totals of a backtest, as `--json` prints them.
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Summary {
@@ -90,13 +90,12 @@ pub(super) struct Summary {
     pub(super) exceeded: Vec<String>,
     #[serde(flatten)]
     groups: ByDecision<Group>,
-    /// The changes of each field.
     pub(super) fields: BTreeMap<String, ByDecision<u64>>,
     /// Changes of approved results. If there is none, those of results without a decision.
     pub(super) examples: Vec<Example>,
     /// The number of cases for each of the first reasons.
     escalation_reasons: BTreeMap<String, u64>,
-    /// These count cases.
+    /// The number of escalated cases. The next fields also count cases.
     escalated: u64,
     gate_refusals: u64,
     tool_refusals: u64,

@@ -23,7 +23,7 @@ pub struct Answers {
 }
 
 impl Answers {
-    /// Empty if all addresses answered.
+    /// Explains which addresses did not answer, and why. Empty if all answered.
     fn explain_missing(&self) -> String {
         let missing = self.missing.iter().map(|(address, why)| format!("{address} does not answer ({why})"));
         missing.collect::<Vec<_>>().join(", ")
@@ -40,7 +40,7 @@ pub enum BootstrapStep {
     /// Ask the other nodes again later, for this reason.
     Wait(String),
     Accept(ClusterProposal),
-    /// All nodes have accepted.
+    /// Create the cluster, since all nodes have accepted this proposal.
     Create(ClusterProposal),
     /// Join an existing cluster through one of its nodes at these addresses.
     Join(Vec<String>),

@@ -38,7 +38,6 @@ pub struct BootstrapSettings {
     pub join: Vec<String>,
     /// Number of initial nodes, including this one.
     pub expect: u16,
-    /// Number of initial shards.
     pub shards: u16,
     /// Number of replicas of each shard of a new cluster.
     pub replication_factor: u16,
@@ -50,7 +49,6 @@ pub struct BootstrapSettings {
     pub dead_node_remove_after: Option<Duration>,
     /// Shards are added once the cluster has had the same nodes for this time.
     pub add_shards_after: Duration,
-    /// The feature levels that this node supports.
     pub levels: FeatureLevels,
 }
 
@@ -156,7 +154,7 @@ pub async fn join_or_create_cluster<F: Future<Output = Option<String>>>(
     }
 }
 
-/// For a new cluster or data folder.
+/// Returns a random id for a new cluster or data folder.
 pub(super) fn random_id() -> [u8; 16] {
     let mut bytes = [0; 16];
     quorate_env::random::fill(&mut bytes).expect("the system has random bytes");

@@ -76,7 +76,7 @@ impl Clients {
         !self.others_run(now) && now >= self.last_finish + GAP_MAX
     }
 
-    /// `None` if the client has no maximum rate now. Otherwise it has one at least until this time.
+    /// Returns the time until which the client is rate-limited at least, or `None` if it is not limited now.
     pub(super) fn yields_until(&mut self, client: u64, now: Instant) -> Option<Instant> {
         let others_run = self.others_run(now);
         let limited = self.limited.get_mut(&client).filter(|limited| limited.until > now)?;
@@ -98,7 +98,7 @@ impl Clients {
         Some(next.checked_sub(BURST).unwrap_or(now))
     }
 
-    /// Returns the number of the request.
+    /// Records the start of a client's request, and returns the request's number.
     pub(super) fn start(&mut self, client: u64, cost: Duration, now: Instant) -> u64 {
         *self.costs.entry(client).or_default() += cost;
         self.last_request += 1;

@@ -24,7 +24,7 @@ use crate::http::memory_budget::MemoryPermit;
 use crate::http::observe::ToolOutcome;
 use crate::http::transfer;
 
-/// As for the `requestId` of a tool.
+/// Maximum length of an idempotency key, as for the `requestId` of a tool.
 const KEY_LENGTH_MAX: usize = 128;
 
 /// Boxed, so that the code around it is compiled once.
@@ -116,7 +116,7 @@ impl Client {
         }
     }
 
-    /// For texts that are converted before a tool checks their size, which takes much more memory.
+    /// Refuses an oversized text before it is converted for a tool, since the conversion takes much more memory.
     pub(super) fn check_length(&self, bytes: usize) -> Result<(), Failure> {
         let max = self.api.argument_bytes_max();
         if bytes as u64 > max { Err(Failure::issue(format!("body: over {max} bytes"))) } else { Ok(()) }
@@ -164,7 +164,7 @@ impl Client {
         Ok(response)
     }
 
-    /// Without `work`, calls the tool.
+    /// Runs `work` as a call of this tool. Without `work`, calls the tool itself.
     async fn run(
         &self,
         tool: ToolId,

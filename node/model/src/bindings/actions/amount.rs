@@ -117,7 +117,7 @@ impl Reader<'_> {
     }
 }
 
-/// For a value that stands where money belongs.
+/// Returns the error text for a value that stands where an amount with a currency belongs.
 pub(super) fn needs_currency(amount: &AmountRule, value: &Value) -> String {
     let code = amount.fixed_currency().unwrap_or("EUR");
     let number = value.as_number().map_or("100", |number| number.as_str());

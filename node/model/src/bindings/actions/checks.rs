@@ -21,7 +21,7 @@ const MONEY_RELATIONS: &str = "compare money with above, at_least, below or at_m
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// Of a tier: one comparison is enough.
+    /// The checks decide whether a tier must approve. One comparison is enough.
     Approval,
     Requirement,
     Reading,
@@ -47,7 +47,7 @@ pub(super) fn check_pointer(pointer: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// `None` if its operand is a path, or money.
+/// Converts a check against a constant to a comparison. `None` if its operand is a path, or money.
 pub(super) fn with_constant(check: &Check) -> Option<Comparison> {
     let Check { pointer, relation, operand, .. } = check;
     operand.as_object().is_none().then(|| Comparison {
@@ -99,7 +99,7 @@ impl Reader<'_> {
         checks
     }
 
-    /// Also brings the check into its one stored form.
+    /// Validates a check whose operand is money, and brings it into its one stored form.
     fn operand_money(&mut self, node: &Node<'_>, check: &mut Check, purpose: Purpose, amount: Option<&AmountRule>) {
         if purpose == Purpose::Reading {
             self.issue(

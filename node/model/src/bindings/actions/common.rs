@@ -104,7 +104,7 @@ pub(super) fn have_same_amounts(own: &ActionRule, limit: &ActionRule) -> bool {
     own.amount == limit.amount && judged_currencies(limit).all(agrees)
 }
 
-/// Titles and views stay as they are.
+/// Combines the `show` sections of two rules. Titles and views stay as they are.
 fn common_show(own: &ActionRule, limit: &ActionRule) -> BTreeMap<String, Show> {
     let mut all = own.show.clone();
     for (pointer, show) in judged_currencies(limit).filter(|(pointer, _)| own.amount_at(pointer).is_none()) {
@@ -114,7 +114,7 @@ fn common_show(own: &ActionRule, limit: &ActionRule) -> BTreeMap<String, Show> {
     all
 }
 
-/// For the conditions of `limit`. Ignoring case makes some conditions stricter, and others weaker.
+/// Whether both rules treat case alike in the conditions of `limit`. Ignoring case makes some conditions stricter, and others weaker.
 pub(super) fn have_same_case(own: &ActionRule, limit: &ActionRule) -> bool {
     limit.checks().map(|check| &check.pointer).all(|pointer| {
         let can_adopt = !is_judged(own, pointer) && limit.ignore_case.contains(pointer);
@@ -122,7 +122,7 @@ pub(super) fn have_same_case(own: &ActionRule, limit: &ActionRule) -> bool {
     })
 }
 
-/// Without any check in a tier or in `reads_if`, no call saves the approval.
+/// Joins two lists of checks, unless one is empty: without any check in a tier or in `reads_if`, no call saves the approval.
 fn joined_unless_empty(own: &Checks, limit: &Checks, covers: Covers) -> Checks {
     joined(own, limit, covers).filter(|_| !own.0.is_empty() && !limit.0.is_empty()).unwrap_or_default()
 }

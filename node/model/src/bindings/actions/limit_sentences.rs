@@ -23,13 +23,13 @@ pub(super) fn amount(
     Unit::of_limit(rule, limit, currency).text(&Value::Number(amount.to_number()), format)
 }
 
-/// Such as “1 day” or “a calendar month (Europe/Berlin)”. `None` for `once_for`.
+/// Describes a limit's period, such as “1 day” or “a calendar month (Europe/Berlin)”. `None` for `once_for`.
 pub(super) fn period(limit: &Limit) -> Option<String> {
     let calendar = limit.calendar.as_ref().map(|it| format!("a calendar {} ({})", it.unit.name(), it.zone));
     calendar.or_else(|| limit.per.map(exactly))
 }
 
-/// Such as “All runs together have at most €2,000.00 in 1 day without approval. Above that, a person decides.”
+/// Describes a limit, such as “All runs together have at most €2,000.00 in 1 day without approval. Above that, a person decides.”
 pub(super) fn sentence(rule: &ActionRule, limit: &Limit, format: AnyFormat<'_>) -> String {
     let title = |place: &String| {
         let shown = rule.show.get(place).and_then(|show| show.title.clone());

@@ -21,7 +21,7 @@ pub type Limits = BTreeMap<String, Limit>;
 pub(super) const LIMITS_MAX: usize = 8;
 const VALUES_MAX: usize = 4;
 const NAME_BYTES_MAX: usize = 64;
-/// Shorter pointers, such as `/id` and `/in`, often differ in one letter.
+/// Minimum length of a pointer that is checked for typos. Shorter ones, such as `/id` and `/in`, often differ in one letter.
 const TYPO_BYTES_MIN: usize = 5;
 const PERIOD_MAX: Span = Span(366 * 86_400_000);
 /// A calendar has the changes of the clock from 2020 to 2100.

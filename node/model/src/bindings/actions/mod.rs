@@ -60,7 +60,7 @@ const FIELDS: [&str; 23] = [
 ];
 
 impl Reader<'_> {
-    /// Adds the rules to those of the section `tools`.
+    /// Reads the section `actions`, and adds its rules to those of the section `tools`.
     pub(super) fn actions(&mut self, root: &Node<'_>, rules: &mut ToolRules) {
         let section = root.get("actions");
         let entries = self.entries(&section, TOOLS_MAX);
@@ -105,7 +105,7 @@ impl Reader<'_> {
         self.items(&entry, NEEDS_MAX)
     }
 
-    /// With the step that makes the calls.
+    /// Reads an action's rule, and returns it with the step that makes the calls.
     fn action_rule(&mut self, node: &Node<'_>, graph: &Graph<'_>) -> Option<(String, ToolRule)> {
         if node.value.is_some_and(Value::is_null) {
             self.issue(node, "has no value; write {} for a rule that needs no options");
@@ -154,7 +154,7 @@ impl Reader<'_> {
         Some((steps?.made_in, rule))
     }
 
-    /// With `unless_amount`, a rule starts to ask about its errors when an owner gives it an amount.
+    /// Reads whether a tool's errors are final. With `unless_amount`, they are final until an owner gives the rule an amount.
     fn final_errors(&mut self, node: &Node<'_>, action: &ActionRule) -> bool {
         if node.value.and_then(Value::as_str) == Some("unless_amount") {
             return action.amounts().next().is_none();

@@ -54,7 +54,7 @@ impl Reader<'_> {
     }
 }
 
-/// By pointer: the arguments that `show` or a limit gives a currency.
+/// Returns the arguments to which `show` or a limit gives a currency, by pointer.
 fn undeclared_amounts(rule: &ActionRule) -> BTreeMap<String, AmountRule> {
     let summed = rule.limits.values().filter_map(|limit| {
         Some(AmountRule { at: limit.sum.clone()?, currency: limit.currency.clone()?, ..AmountRule::default() })
@@ -63,7 +63,7 @@ fn undeclared_amounts(rule: &ActionRule) -> BTreeMap<String, AmountRule> {
     summed.chain(shown).map(|amount| (amount.at.clone(), amount)).collect()
 }
 
-/// Zero is the same in each currency and unit.
+/// Whether the check compares the argument with a plain number other than zero. Zero is the same in each currency and unit.
 fn is_plain_bound(check: &Check, pointer: &str) -> bool {
     bound(check, pointer).is_some_and(|bound| bound != Amount::default())
 }
@@ -80,7 +80,7 @@ fn mixes_currencies(rule: &ActionRule, amount: &AmountRule) -> bool {
         || rule.tiers().any(|tier| has_bound(&tier.needed_if.0) && !tier.needed_if.0.iter().any(catches_others))
 }
 
-/// The same rule with a declared amount. Numbers without a currency get `code`.
+/// Returns the rule with a declared amount. Numbers without a currency get `code`.
 fn as_money(rule: &ActionRule, amount: &AmountRule, code: &str) -> ActionRule {
     let major = |code: &str, number| amount.money(number, code).ok().map(|money| (money.currency, money.amount));
     let mut new = rule.clone();

@@ -14,7 +14,7 @@ use crate::sentence::{exactly, list};
 use crate::view::money;
 use crate::view::shown::AnyFormat;
 
-/// Such as “€100.00 or JPY 15 000”.
+/// Formats a check's constant, such as “€100.00 or JPY 15 000”.
 fn constant(rule: &ActionRule, check: &Check, format: AnyFormat<'_>) -> String {
     let Some(bounds) = by_currency(&check.operand) else {
         return Unit::of_argument(rule, &check.pointer).text(&check.operand, format);
@@ -23,7 +23,7 @@ fn constant(rule: &ActionRule, check: &Check, format: AnyFormat<'_>) -> String {
     texts.join(" or ")
 }
 
-/// Such as “the sum of Refund is above €100.00”. `summed` has the relations that judge a sum.
+/// Describes a check, such as “the sum of Refund is above €100.00”. `summed` has the relations that judge a sum.
 fn comparison(rule: &ActionRule, check: &Check, summed: &[Relation], format: AnyFormat<'_>) -> String {
     let Check { pointer, relation, operand, from_text: _ } = check;
     let name = showing::argument_name(rule, pointer);
@@ -84,7 +84,7 @@ pub fn sentences(rules: &ToolRules, format: AnyFormat<'_>) -> Vec<String> {
     lists(rules, format).iter().map(|lines| lines.join(" ")).collect()
 }
 
-/// For each rule: a line about its steps, and then one for each tier, limit and option.
+/// Describes each rule: a line about its steps, and then one for each tier, limit and option.
 pub fn lists(rules: &ToolRules, format: AnyFormat<'_>) -> Vec<Vec<String>> {
     rules.actions().map(|bound| lines(bound, format)).collect()
 }

@@ -14,14 +14,14 @@ use crate::bindings::versions::{agent_steps, approvals};
 
 pub(super) struct Steps {
     pub proposed_in: BTreeSet<String>,
-    /// In the order of the process.
+    /// The approval steps, in the order of the process.
     pub approvals: Vec<String>,
     pub made_in: String,
 }
 
 pub(super) struct Graph<'a> {
     process: &'a Process,
-    /// For each step: itself, and those that can follow it.
+    /// For each step, the set of itself and all steps that can follow it.
     following: Vec<BTreeSet<StepIndex>>,
 }
 
@@ -48,7 +48,7 @@ impl<'a> Graph<'a> {
         agent_steps(self.process).into_iter().filter(|step| fits(step)).collect()
     }
 
-    /// Those that come after the proposing steps and before the making one. Where none is named, any agent step will do.
+    /// Returns the approvals after the proposing steps and before the making one. Where none is named, any agent step will do.
     fn approvals_between(&self, proposed_in: Option<&[String]>, made_in: Option<&str>) -> Vec<&'a str> {
         let process = self.process;
         let is_agent = |step: &StepIndex| matches!(process.steps[*step].kind, StepKind::Agent(_));
@@ -161,7 +161,7 @@ impl Reader<'_> {
         self.accept(node, found)
     }
 
-    /// `earlier` has the rules before this one.
+    /// Warns of doubtful steps in a rule. `earlier` has the rules before this one.
     pub(super) fn warn_of_steps(&mut self, node: &Node<'_>, bound: BoundAction<'_>, earlier: &ToolRules) {
         let BoundAction { made_in, action, .. } = bound;
         let process = self.context.process;

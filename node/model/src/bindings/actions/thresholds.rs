@@ -16,10 +16,10 @@ use crate::view::shown::AnyFormat;
 pub struct Threshold {
     /// Names it in a form.
     pub key: String,
-    /// Such as “shop/refund needs Finance if the sum of Refund is above €100.00”.
+    /// The threshold as a sentence, such as “shop/refund needs Finance if the sum of Refund is above €100.00”.
     pub text: String,
     place: Place,
-    /// Empty for a plain number.
+    /// The currency code, or empty for a plain number.
     currency: String,
     unit: Unit,
 }

@@ -17,7 +17,7 @@ pub(super) fn place_of_tier<'v>(rule: &Node<'v>, approval: &str) -> Node<'v> {
 }
 
 impl Reader<'_> {
-    /// In the order of `approvals`, which is empty if the steps of the rule have an issue.
+    /// Reads a rule's tiers in the order of `approvals`, which is empty if the steps of the rule have an issue.
     pub(super) fn tiers(&mut self, rule: &Node<'_>, approvals: &[String], scope: &Scope<'_>) -> Vec<Tier> {
         if !rule.has("approvals") {
             let needed_if = self.checks(&rule.get("approval_if"), Purpose::Approval, scope);

@@ -48,7 +48,7 @@ pub(super) fn only_currency(rule: &ActionRule, amount: &AmountRule) -> Option<St
 }
 
 impl Unit {
-    /// Of the plain numbers that a rule compares with this argument.
+    /// Returns the unit of the plain numbers that a rule compares with this argument.
     pub fn of_argument(rule: &ActionRule, pointer: &str) -> Self {
         rule.amount_at(pointer).map_or(Self::Plain, |amount| Self::of_tool(&amount, only_currency(rule, &amount)))
     }

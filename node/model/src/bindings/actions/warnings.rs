@@ -16,11 +16,11 @@ use super::unit::{Unit, only_currency};
 use crate::bindings::reader::{Node, Reader};
 use crate::sentence::list;
 
-/// A smaller number is hardly meant as money.
+/// The smallest count that looks like money. A smaller number is hardly meant as an amount.
 const DOUBTFUL_COUNT_MIN: u64 = 100;
 
 impl Reader<'_> {
-    /// `earlier` has the rules before this one.
+    /// Warns of doubtful values in a rule. `earlier` has the rules before this one.
     pub(super) fn warn_of_values(&mut self, node: &Node<'_>, rule: &ActionRule, earlier: &ToolRules) {
         self.warn_of_plain_numbers(node, rule);
         self.warn_of_unlisted_currencies(node, rule);
@@ -97,7 +97,7 @@ impl Reader<'_> {
         }
     }
 
-    /// For rules that trust a number of the run's data.
+    /// Warns of rules that trust a number in the run's data.
     pub(in crate::bindings) fn warn_of_run_data(&mut self, root: &Node<'_>, controls: &Controls) {
         for BoundAction { made_in, tool, action, .. } in controls.tools.actions() {
             let code = action.amounts().find_map(|amount| only_currency(action, &amount));

@@ -53,7 +53,7 @@ fn proposal(change: &Change, action: u64) -> Option<&CallEvent> {
     })
 }
 
-/// Such as "Amount from €48.00 to €40.00".
+/// Describes a correction, such as "Amount from €48.00 to €40.00".
 fn correction_text(correction: &Correction, call: &CallEvent, format: AnyFormat<'_>) -> String {
     let Correction { pointer, from, to, .. } = correction;
     let label = visible(tool_calls::as_action(call).title(pointer).unwrap_or(pointer.trim_start_matches('/')));

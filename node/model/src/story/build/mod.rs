@@ -125,7 +125,7 @@ fn without_claim_marker(note: &str) -> &str {
 /// A claim that has not ended.
 struct Try {
     entry: Entry,
-    /// Empty if the claim is older than the changes that were read.
+    /// When the step was claimed. Empty if the claim is older than the changes that were read.
     claimed: String,
     /// Agents repeat it with each renewal.
     progress: Option<String>,
@@ -148,11 +148,11 @@ impl Try {
 struct Builder<'a> {
     wording: Wording<'a>,
     entries: Vec<Entry>,
-    /// By step id.
+    /// The current try of each step, by step id.
     tries: BTreeMap<String, Try>,
-    /// By step id: the tries of the present attempt that may have left effects without a result.
+    /// The number of tries of the current attempt that may have left effects without a result, by step id.
     lost: BTreeMap<String, u64>,
-    /// By step id.
+    /// The tool calls of each step, by step id.
     calls: BTreeMap<String, StepCalls>,
     actions: RunActions,
 }

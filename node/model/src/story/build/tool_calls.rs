@@ -156,7 +156,7 @@ impl Builder<'_> {
         }
     }
 
-    /// It follows the completion of its step.
+    /// Notes in the entry of a completed step that the record has no successful call of this tool.
     pub(super) fn omit_call(&mut self, step: &str, tool: &str) {
         if let Some(done) = self.entries.iter_mut().rfind(|entry| entry.step.as_deref() == Some(step)) {
             let text = format!("The record has no successful call of {tool}.");
@@ -164,7 +164,7 @@ impl Builder<'_> {
         }
     }
 
-    /// It follows the completion of its step, too.
+    /// Adds the finally proposed actions to the entry of a completed step.
     pub(super) fn fix_actions(&mut self, step: &str, numbers: &[u64]) {
         if let Some(done) = self.entries.iter_mut().rfind(|entry| entry.step.as_deref() == Some(step)) {
             done.line("Final proposal", actions::numbers(numbers));
@@ -176,7 +176,7 @@ impl Builder<'_> {
         self.actions.fixed.insert(step.to_owned(), numbers.to_vec());
     }
 
-    /// For the end of the run. Without its start, the story could miss the call of an action.
+    /// Adds the actions that were never made, at the end of the run. Without the run's start, the story could miss a call, so it adds none.
     pub(super) fn add_not_made(&mut self) {
         if self.entries.first().is_some_and(|entry| entry.act == Act::Started) {
             let called: BTreeSet<_> = self.calls.values().flat_map(StepCalls::called_actions).collect();

@@ -26,13 +26,13 @@ use crate::view::visible::{visible, visible_lines};
 /// A call that does not fit gets one row with its JSON.
 pub(super) const ROOM: usize = 8 << 20;
 const MARKUP_BYTES: usize = 100;
-/// Of a line of code, or the like.
+/// The bytes that are counted for each displayed element, such as a line of code.
 const ELEMENT_BYTES: usize = 30;
 
 /// What all calls of one view may cost, and the work that they share.
 #[derive(Default)]
 pub(super) struct Budget {
-    /// See [`ROOM`].
+    /// The remaining part of [`ROOM`].
     pub(super) room: usize,
     pub(super) differ: Differ,
     /// Rows without their values, by the name of the argument. Consecutive actions with the same rule share them.
@@ -57,9 +57,9 @@ struct Walk<'a> {
     correctable: BTreeSet<&'a String>,
     budget: &'a mut Budget,
     format: AnyFormat<'a>,
-    /// From the root to the present value.
+    /// The path from the root to the current value.
     path: Vec<Part<'a>>,
-    /// `None` once the rows do not fit.
+    /// The remaining room, or `None` once the rows do not fit.
     room: Option<usize>,
 }
 
@@ -169,7 +169,7 @@ impl<'a> Walk<'a> {
         self.format.titles().units.get(self.field()?).map(String::as_str)
     }
 
-    /// `None` unless the present value should be money.
+    /// Adds the current value to the sums, and returns it as money. `None` unless it should be money.
     fn add_to_sums(&mut self, is_row: bool) -> Option<Result<Money, Doubt>> {
         let currency = self.unit().filter(|unit| is_row && is_code(unit) && *unit == unit.to_ascii_uppercase());
         if let Some((field, currency)) = self.field().zip(currency) {
@@ -195,7 +195,7 @@ impl<'a> Walk<'a> {
         first
     }
 
-    /// Without an amount, some tools refund everything.
+    /// Notes the amounts that a call lacks. Without an amount, some tools refund everything.
     fn note_missing(&mut self) {
         for rule in self.rules.iter().filter(|rule| rule.amount.is_some()) {
             let missing = values_at(self.root, rule.pointer).iter().filter(|value| value.is_none()).count();
@@ -231,7 +231,7 @@ impl<'a> Walk<'a> {
         (Argument { pointer, name, title, label, declared: place.declared, ..Argument::default() }, hint)
     }
 
-    /// It lacks its text and its view.
+    /// Builds the row of the current argument, still without its text and its view.
     fn row(&mut self, value: &Value) -> Argument {
         let (mut row, hint) = match (self.source, &self.path[..]) {
             (Source::Action(..), &[Part::Key(key)]) => self.budget.blank_rows.get(key).cloned().unwrap_or_else(|| {

@@ -14,7 +14,7 @@ use crate::view::actions::{Action, BoundCall};
 use crate::view::shown::{AnyFormat, one_line};
 use crate::view::visible::{exact_json, visible, visible_lines};
 
-/// Tools write pages of advice for models.
+/// Maximum length of a tool's description as shown, since tools write pages of advice for models.
 const DESCRIPTION_CHARS_MAX: usize = 200;
 
 pub(super) struct Builder<'a> {

@@ -45,7 +45,7 @@ enum Unit {
         decimals: u32,
         is_text: bool,
     },
-    /// Counts from 1970.
+    /// A time, counted from 1970.
     Time {
         milliseconds: i64,
     },
@@ -58,7 +58,7 @@ enum Unit {
 pub struct Corrected {
     pub from: String,
     pub by: String,
-    /// Typing this restores it.
+    /// The text that a person types to restore the value.
     pub typed: String,
 }
 
@@ -146,7 +146,7 @@ fn typed(kind: FieldType, value: &Value) -> String {
     input::text(&Declared::of(kind), value, &TimeZone::UTC)
 }
 
-/// With the usual decimals of the currency.
+/// Formats an amount with the usual decimals of its currency.
 fn padded(amount: Amount, currency: &str) -> String {
     let number = amount.to_number();
     let (whole, fraction) = number.as_str().split_once('.').unwrap_or((number.as_str(), ""));

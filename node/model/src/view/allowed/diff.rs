@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use similar::{Algorithm, DiffTag, capture_diff_slices};
 
-/// For all diffs of one view together. Myers' algorithm takes about `pieces × changed pieces` steps.
+/// Maximum number of steps for all diffs of one view. Myers' algorithm takes about `pieces × changed pieces` steps.
 pub(super) const DIFF_STEPS_MAX: usize = 25_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -18,9 +18,9 @@ use super::{Allowed, Argument, Call, Subject, Sums, View};
 use crate::sentence::quantity;
 use crate::view::visible::visible;
 
-/// A headline counts more tools or currencies, and does not list them.
+/// Maximum number of tools or currencies that a headline lists. Beyond it, the headline counts them.
 const LISTED_MAX: usize = 3;
-/// Of a headline without a template, besides the amounts.
+/// Maximum number of arguments in a headline without a template, besides the amounts.
 const ARGUMENTS_MAX: usize = 2;
 const VALUE_CHARS_MAX: usize = 48;
 const QUOTATION_MARKS: &str = "\"'`´‘’‚‛“”„‟′″‴‵‶‷«»ʹʺʻʼʽˮ˝˵˶״❛❜❝❞〃〝〞〟＂＇⹂🙶🙷🙸\u{30b}\u{30e}\u{30f}";
@@ -65,7 +65,7 @@ impl Headline {
         Self { parts: template.iter().map(phrase).collect() }
     }
 
-    /// Such as “Refund: €48.00, account “DE02””.
+    /// Builds a headline for a call without a template, such as “Refund: €48.00, account “DE02””.
     fn inferred(call: &Call) -> Self {
         let mut headline = Self::fixed(&call.title);
         let mut add = |label: &str, value: String| {
@@ -110,7 +110,6 @@ impl Allowed {
         }
     }
 
-    /// The headline as plain text.
     pub fn summary(&self) -> String {
         self.headline().to_string()
     }
@@ -170,7 +169,7 @@ impl Argument {
         !is_excluded && self.kind != Some(ValueKind::Text) && (self.named.is_some() || first.is_some_and(is_name))
     }
 
-    /// `None` unless the pointer leads to one item of this list.
+    /// Returns the text of one item of this list, or `None` unless the pointer leads to one.
     fn item(&self, pointer: &str) -> Option<String> {
         let index: usize = pointer.strip_prefix(&self.pointer)?.strip_prefix('/')?.parse().ok()?;
         Some(self.raw.as_ref()?.as_array()?.get(index).map_or_else(|| "(not given)".to_owned(), brief))
@@ -234,7 +233,7 @@ fn shortened(text: &str) -> String {
     }
 }
 
-/// With a small first letter, unless it starts with an abbreviation.
+/// Lowers the first letter of a text, unless it starts with an abbreviation.
 pub(super) fn in_sentence(text: &str) -> String {
     let mut letters = text.chars();
     match letters.next() {

@@ -16,11 +16,11 @@ use crate::view::shown::AnyFormat;
 use crate::view::visible::visible;
 use crate::view::{Actions, money};
 
-/// Of the wrong arguments that one sentence names.
+/// Maximum number of wrong arguments that one sentence names.
 const NAMED_MAX: usize = 5;
 const REFUSED: &str = "A rule refused the call.";
 
-/// For a call in a journal, whose secrets are masked. `actions` has the rule and the definition of its tool.
+/// Builds the headline of a journal's call, whose secrets are masked. `actions` has the rule and the definition of its tool.
 pub fn headline_of(tool: &str, arguments: &Object, actions: &Actions, format: AnyFormat<'_>) -> Headline {
     Headline::of(&Builder::new(actions, format).action(&as_action(tool, arguments, actions)))
 }
@@ -40,7 +40,7 @@ pub fn value_text(
     visible(&row.map_or_else(|| value.to_string(), |row| row.value.replace('\n', "⏎")))
 }
 
-/// Such as “The agent tried to refund €4,800.00. The limit is €500.00.” A record of an older release has no objection.
+/// Describes a refused call: “The agent tried to refund €4,800.00. The limit is €500.00.” Older records have no objection.
 pub fn refusal_text(
     tool: &str,
     arguments: &Object,
@@ -81,7 +81,7 @@ pub(super) fn attempts(actions: &Actions, format: AnyFormat<'_>) -> Vec<String> 
     texts.into_iter().enumerate().map(sentence).collect()
 }
 
-/// Continues “The agent”.
+/// Describes a refused attempt, as the rest of a sentence that starts with “The agent”.
 fn attempt(action: &Action, actions: &Actions, format: AnyFormat<'_>) -> String {
     let call = Builder::new(actions, format).action(action);
     let objection = action.objection.clone().unwrap_or_default();
@@ -105,7 +105,7 @@ fn attempt(action: &Action, actions: &Actions, format: AnyFormat<'_>) -> String 
     format!("tried {}. {why}", deed(action, &call, pointer))
 }
 
-/// Such as “to refund €4,800.00”. It ends with the value that has broken the rule.
+/// Describes what a call attempts, such as “to refund €4,800.00”. It ends with the value that broke the rule.
 fn deed(action: &Action, call: &Call, pointer: Option<&str>) -> String {
     let template = action.headline.as_deref().and_then(showing::parts).unwrap_or_default();
     let end =

@@ -13,15 +13,15 @@ use super::mail::{Mail, has_tags};
 use super::place::Place;
 use crate::view::visible::visible_lines;
 
-/// A longer text gets the whole width.
+/// Maximum length of an inline text. A longer one gets the whole width.
 const INLINE_CHARS_MAX: usize = 120;
-/// A longer name suggests no kind.
+/// Maximum length of an argument name from which a kind is guessed.
 const NAME_BYTES_MAX: usize = 64;
 /// The last word of a name.
 const CODE_NAMES: [&str; 6] = ["sql", "script", "command", "cmd", "query", "statement"];
 const MAIL_NAMES: [&str; 2] = ["body", "message"];
 const PROSE_NAMES: [&str; 7] = ["text", "note", "comment", "description", "reason", "summary", "subject"];
-/// After “old” and “new”. `old_path` and `new_path` are no edit.
+/// The words after “old” and “new” in argument names that mean an edit. `old_path` and `new_path` do not.
 const EDIT_NAMES: [&str; 5] = ["text", "string", "str", "content", "code"];
 /// The end of the year 9999.
 const MILLISECONDS_MAX: i64 = 253_402_300_799_999;
@@ -82,7 +82,7 @@ impl Hint {
     }
 }
 
-/// Such as Hebrew and Arabic.
+/// Whether most letters are from a right-to-left script, such as Hebrew or Arabic.
 fn is_mostly_right_to_left(text: &str) -> bool {
     let own = text
         .matches(|c| matches!(c, '\u{590}'..='\u{8ff}' | '\u{fb1d}'..='\u{fdff}' | '\u{fe70}'..='\u{fefc}'))

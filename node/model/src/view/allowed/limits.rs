@@ -14,16 +14,16 @@ use crate::view::{Actions, money};
 pub struct Findings {
     /// A person must read these before she decides.
     pub warnings: Vec<Warning>,
-    /// About limits that have room, or whose state is not known.
+    /// Notes about limits that have room, or whose state is not known.
     pub notes: Vec<String>,
 }
 
 /// An action that a limit would stop.
 #[derive(Clone, Debug)]
 pub struct Warning {
-    /// For lists, such as “Paid before”.
+    /// A short label for lists, such as “Paid before”.
     pub mark: &'static str,
-    /// Such as “Paid before, on 14 December”.
+    /// The warning's heading, such as “Paid before, on 14 December”.
     pub heading: String,
     pub details: String,
     /// What the reader's approval does.
@@ -56,7 +56,7 @@ impl Findings {
         self.warnings.first().map(|warning| warning.mark)
     }
 
-    /// For [`quorate_proto::Caller::saw`]. Send it only if a person has been shown all warnings.
+    /// Returns the value for [`quorate_proto::Caller::saw`]. Send it only if a person has been shown all warnings.
     pub fn seen(&self) -> Option<String> {
         let all: Vec<_> = self.warnings.iter().filter_map(|warning| warning.seen.as_deref()).collect();
         (!all.is_empty()).then(|| all.join(","))
@@ -117,7 +117,7 @@ fn consequence(then: AfterApproval) -> &'static str {
     }
 }
 
-/// Such as “The limit “month” allows €500.00 in 2027-01. Used before action 1: €480.00. It adds €48.00.”
+/// Describes a limit's use, such as “The limit “month” allows €500.00 in 2027-01. Used before action 1: €480.00. It adds €48.00.”
 fn usage(finding: &LimitFinding, format: AnyFormat<'_>) -> String {
     let number = |text: Option<&str>| {
         let text = text?;

@@ -11,7 +11,7 @@ use crate::view::visible::{visible, visible_lines};
 const PARAGRAPHS: [&str; 13] =
     ["p", "h1", "h2", "h3", "h4", "h5", "h6", "blockquote", "pre", "table", "ul", "ol", "title"];
 const LINES: [&str; 11] = ["br", "div", "li", "tr", "hr", "dt", "dd", "section", "article", "header", "footer"];
-/// These elements, and those above, do not change what their text says.
+/// HTML elements that, like those above, do not change what their text says.
 const HARMLESS: [&str; 19] = [
     "html", "head", "body", "meta", "a", "b", "i", "u", "em", "strong", "span", "code", "img", "td", "th", "thead",
     "tbody", "dl", "center",
@@ -25,23 +25,23 @@ const HAS_MORE: &str = "It has comments or other markup that this view does not 
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mail {
-    /// It has the number of each link after the link's text, such as `[1]`.
+    /// The mail as plain text, with the number of each link after the link's text, such as `[1]`.
     pub text: Vec<Span>,
     pub links: Vec<Link>,
     pub notes: Vec<&'static str>,
     pub source: String,
-    /// Set if HTML is only a guess. `text` is then the whole value, and this is what a browser would show.
+    /// What a browser would show, set if HTML is only a guess. `text` is then the whole value.
     pub as_html: Option<String>,
     /// Whether it says so with `dir`.
     pub is_right_to_left: bool,
 }
 
-/// Its target is in three parts, so that the host can stand out.
+/// A link in a mail. Its target is in three parts, so that the host can stand out.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Link {
     pub text: String,
     pub before: String,
-    /// As a browser looks it up: an international name is in Punycode.
+    /// The host as a browser looks it up: an international name is in Punycode.
     pub host: String,
     pub after: String,
     pub hints: Vec<&'static str>,
@@ -99,7 +99,7 @@ impl Mail {
         }
     }
 
-    /// It can be Markdown with one tag, whose `count<limit && total>0` a browser would drop.
+    /// Reads a text that only looks like HTML. It can be Markdown with one tag, whose `count<limit && total>0` a browser would drop.
     pub(super) fn guessed(text: &str) -> Self {
         let mail = Self::of(text);
         let as_html = mail.text.iter().map(|span| span.text.as_str()).collect();

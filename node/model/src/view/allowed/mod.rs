@@ -77,15 +77,15 @@ enum Subject {
 /// An action, or a call that a rule of `tools` or `receipts` allows.
 #[derive(Clone, Debug, Default)]
 pub struct Call {
-    /// `None` if it is no action.
+    /// The number of the action, or `None` if the call is no action.
     pub action: Option<u32>,
-    /// `SERVER/TOOL`, or “Receipt”.
+    /// The tool as `SERVER/TOOL`, or “Receipt”.
     pub tool: String,
-    /// Such as “Grant access”.
+    /// The call's title, such as “Grant access”.
     pub title: String,
     pub description: Option<String>,
     pub is_destructive: bool,
-    /// Where it lands.
+    /// Where the call is sent.
     pub destination: Option<String>,
     /// The owner's template of the headline.
     template: Option<String>,
@@ -95,9 +95,9 @@ pub struct Call {
     pub exact: String,
     /// The id of the step that makes it.
     pub step: String,
-    /// See [`Action::state`].
+    /// The state, as in [`Action::state`].
     pub state: String,
-    /// Its state in words, or what a rework has done to it.
+    /// A label with the call's state, or with what a rework has done to it.
     pub tag: Option<&'static str>,
     pub arguments: Vec<Argument>,
     /// The arguments that it had before a rework, and no longer has.
@@ -108,7 +108,7 @@ pub struct Call {
     /// The start of the tool's answer.
     pub result: Option<String>,
     pub sums: Sums,
-    /// For a summary: what the values do not say, such as “up to 5 times”.
+    /// Remarks for a summary that the values do not convey, such as “up to 5 times”.
     caveats: Vec<String>,
 }
 

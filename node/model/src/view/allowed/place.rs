@@ -13,7 +13,7 @@ use crate::view::actions::{Action, amount_at, kind_of, shown_pointers};
 use crate::view::shown::one_line;
 use crate::view::visible::visible;
 
-/// Of a title that a tool gives to itself or to an argument.
+/// Maximum length of a title that a tool gives to itself or to an argument.
 pub(super) const TITLE_CHARS_MAX: usize = 60;
 
 #[derive(Clone, Copy)]
@@ -37,7 +37,7 @@ pub(super) struct Place<'a> {
     pub(super) key: &'a str,
     pub(super) declared: Declared,
     pub(super) schema: Option<&'a Object>,
-    /// From `show`.
+    /// The kind of value that the rule's `show` declares.
     pub(super) kind: Option<ValueKind>,
 }
 
@@ -145,7 +145,7 @@ pub(super) fn name(path: &[Part<'_>]) -> String {
     name
 }
 
-/// So that no name can pose as another, or as a name with its value.
+/// Quotes a name with special characters, so that no name can pose as another, or as a name with its value.
 pub(super) fn quoted_unless_plain(name: &str, marks: &str) -> String {
     let is_plain = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || marks.contains(c));
     if is_plain { name.to_owned() } else { visible(&Value::from(name).to_string()) }

@@ -23,7 +23,7 @@ fn with_titles(reason: &Reason, actions: &Actions) -> String {
     reason.text.split(' ').map(|word| title(word).map_or_else(|| word.to_owned(), quoted)).collect::<Vec<_>>().join(" ")
 }
 
-/// `None` unless it compares amounts with a limit.
+/// Describes a reason that compares amounts with a limit. Returns `None` for other reasons.
 fn with_amounts(reason: &Reason, actions: &Actions, format: AnyFormat<'_>) -> Option<String> {
     let (tool, pointer) = (reason.tool.as_deref()?, reason.pointer.as_deref()?);
     let relation = reason.relation.as_deref()?;

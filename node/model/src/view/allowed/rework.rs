@@ -9,7 +9,7 @@ use crate::line_ends;
 use crate::view::actions::Action;
 use crate::view::visible::visible_lines;
 
-/// A new action is compared with so many old ones, each by so many arguments.
+/// Maximum number of old actions that a new one is compared with, and of the arguments compared.
 const COMPARED_MAX: usize = 20;
 /// A text with fewer words is easier to compare as a whole.
 const MARKED_WORDS_MIN: usize = 8;

@@ -12,10 +12,10 @@ use crate::view::actions;
 use crate::view::shown::AnyFormat;
 use crate::view::visible::visible;
 
-/// Pages fold a longer value.
+/// The length beyond which pages fold a value.
 const CHARS_MAX: usize = 16_000;
 const LINES_MAX: usize = 200;
-/// Stands for a secret.
+/// The text that is shown in place of a secret.
 pub(super) const HIDDEN: &str = "Hidden";
 /// The words for values that are no texts start like this.
 const RESERVED: [&str; 9] = ["true", "false", "null", "empty ", "not given", "the result ", "the field ", HIDDEN, "“"];
@@ -23,15 +23,15 @@ const RESERVED: [&str; 9] = ["true", "false", "null", "empty ", "not given", "th
 /// One text, number, boolean, null or reference, a list of those, an empty list or object, or the two texts of an edit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Argument {
-    /// Such as `/lines/0/amount`.
+    /// The argument's JSON pointer, such as `/lines/0/amount`.
     pub pointer: String,
-    /// Such as `lines[0].amount`.
+    /// The argument's path, such as `lines[0].amount`.
     pub name: String,
     /// Show it beside the name, never in its place.
     pub title: Option<String>,
-    /// Such as “Lines 1, Amount”. No other row of the call has it, so it can stand alone.
+    /// The row's label, such as “Lines 1, Amount”. It is unique in the call, so it can stand alone.
     pub label: String,
-    /// Only a text has quotation marks. It can have line feeds.
+    /// The formatted value, which can have line feeds. Only a text has quotation marks.
     pub value: String,
     pub view: View,
     pub is_amount: bool,
@@ -42,12 +42,12 @@ pub struct Argument {
     /// The value before a rework, if it was another and the view does not mark the changes.
     pub before: Option<String>,
     pub named: Option<Name>,
-    /// Set if the rule lets this approval correct the value.
+    /// The input control, set if the rule lets this approval correct the value.
     pub input: Option<Input>,
     pub corrected: Option<Corrected>,
     pub(super) raw: Option<Value>,
     pub(super) kind: Option<ValueKind>,
-    /// By the owner or the schema.
+    /// Whether the owner or the schema declares the kind of the value.
     pub(super) is_kind_declared: bool,
     pub(super) declared: Declared,
     /// Sentences about changes that a diff cannot show, such as those of line ends.
@@ -59,7 +59,7 @@ pub struct Argument {
 pub(super) enum Declared {
     AsMoney,
     InRule,
-    /// With its position among the schema's properties.
+    /// The argument is in the tool's schema, at this position among its properties.
     InSchema(usize),
     #[default]
     Nowhere,
@@ -84,7 +84,7 @@ pub enum View {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Name {
     pub text: String,
-    /// Such as “the inputs of the run”.
+    /// Where the name comes from, such as “the inputs of the run”.
     pub source: String,
 }
 
@@ -119,7 +119,7 @@ impl Argument {
         matches!(self.view, View::Code(_) | View::Diff(_) | View::Prose(_) | View::Mail(_))
     }
 
-    /// Such as “All 9 lines”. It can be empty.
+    /// Describes the size of the value, such as “All 9 lines”. It can be empty.
     pub fn extent(&self) -> String {
         let size = match &self.view {
             View::Code(lines) if lines.len() > 1 => Some(format!("All {} lines", lines.len())),

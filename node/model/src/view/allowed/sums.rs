@@ -18,16 +18,16 @@ pub struct Sums {
     locale: Locale,
 }
 
-/// Of one argument of one tool.
+/// The sum of one argument over the calls of one tool.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sum {
     pub(super) tool: String,
     /// Identifies the argument, since two can have one title.
     pub(super) key: String,
     pub(super) label: String,
-    /// By whether the amounts are negative, and by currency.
+    /// The totals, by whether the amounts are negative, and by currency.
     pub(super) totals: BTreeMap<(bool, String), Amount>,
-    /// Of all values, and of those that are in no total.
+    /// The number of all values. `unknown` counts those that are in no total.
     pub(super) count: u64,
     unknown: u64,
 }
@@ -37,7 +37,7 @@ impl Sums {
         Self { all: Vec::new(), locale }
     }
 
-    /// Of the fields in run data whose unit is a currency. `source` names their step, and is empty for inputs.
+    /// Sums the fields in run data whose unit is a currency. `source` names their step, and is empty for inputs.
     pub fn of_data(source: &str, values: &Object, format: AnyFormat<'_>) -> Self {
         let mut call = Call { tool: source.to_owned(), ..Call::default() };
         arguments::fill(
@@ -79,7 +79,7 @@ impl Sums {
         }
     }
 
-    /// For a call that may be repeated without a limit.
+    /// Adds other sums as unknown amounts, for a call that may be repeated without a limit.
     pub(super) fn add_as_unknown(&mut self, others: &Self) {
         for other in &others.all {
             self.count(&other.tool, &other.key, || other.label.clone(), None);
@@ -101,7 +101,7 @@ impl Sums {
         self.all.iter().flat_map(|sum| sum.totals.values()).max()?.to_number().as_str().parse().ok()
     }
 
-    /// Such as “€120.00 and USD 5.00”.
+    /// Formats a sum, such as “€120.00 and USD 5.00”.
     pub(super) fn text(&self, sum: &Sum) -> String {
         let total = |((is_negative, currency), amount): (&(bool, String), &Amount)| {
             format!(

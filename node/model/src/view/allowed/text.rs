@@ -9,7 +9,7 @@ use super::{Allowed, Argument, CANNOT_BE_UNDONE, Call, Change, Line, Span, Subje
 const NEXT_LINE: &str = "\n    | ";
 
 impl Allowed {
-    /// All of it, without a line feed at the end. Empty if [`Self::is_empty`].
+    /// Formats everything as plain text, without a final line feed. Empty if [`Self::is_empty`].
     pub fn to_text(&self) -> String {
         if self.is_empty() {
             return String::new();

@@ -19,14 +19,13 @@ use crate::api::envelope::{invalid, retry};
 /// How many entries are read from a group at once.
 pub(crate) const PAGE_ENTRIES: usize = 50;
 
-/// Shows an entry of the catalog.
 pub type ShowCatalogEntry = fn(AuditRow) -> Object;
 
-/// Selects entries.
+/// A selection of audit log entries.
 #[derive(Clone, Debug, Default)]
 pub struct AuditRange {
     pub since: Option<Timestamp>,
-    /// Default: now.
+    /// The end of the range. The default is now.
     pub until: Option<Timestamp>,
     /// `next` of the last signature line, and the hash of that line. Continues the log after it.
     pub after: Option<(String, [u8; 32])>,

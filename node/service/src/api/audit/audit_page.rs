@@ -17,7 +17,7 @@ use crate::api::access::server_reader;
 use crate::api::envelope::retry;
 use crate::api::{Api, Names};
 
-/// One call reads no more entries, even if few of them match.
+/// Maximum number of entries that one call reads, even if few of them match.
 const ENTRIES_READ_MAX: usize = 1000;
 
 /// Selects entries that match all given fields.
@@ -33,7 +33,7 @@ pub struct AuditSearch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AuditSubject {
     Runs,
-    /// Processes and the cluster.
+    /// The changes of processes and of the cluster.
     Changes,
 }
 
@@ -148,12 +148,12 @@ fn run_of(entry: &Object) -> Option<RunId> {
     entry.get(AuditEntry::RUN)?.as_str()?.parse().ok()
 }
 
-/// The same for `check_vendor` and “Check vendor”.
+/// Normalizes a text for search, so that `check_vendor` equals “Check vendor”.
 fn plain(text: &str) -> String {
     fold(text).replace(['-', '_'], " ")
 }
 
-/// `text` is [`plain`].
+/// Whether a field of the entry contains `text`, which must be a result of [`plain`].
 fn contains(entry: &Object, text: &str) -> bool {
     entry.iter().any(|(name, value)| field_contains(name, value, text))
 }

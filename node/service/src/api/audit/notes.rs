@@ -13,13 +13,13 @@ use sha2::{Digest as _, Sha256};
 use crate::api::access::server_reader;
 use crate::api::{Api, random_bytes};
 
-/// A refusal does not wait longer for its entry.
+/// The longest time that a refusal waits for its audit entry.
 const REFUSAL_TIME: Duration = Duration::from_secs(1);
 const HOUR_MS: i64 = 3_600_000;
-/// Of an erased run, the latest ones.
+/// Maximum number of acts that are kept of an erased run. The latest ones stay.
 const ACTS_MAX: usize = 1000;
 
-/// Entries with the same subject are added once.
+/// Derives a change id from the subject, so that entries with the same subject are added once.
 fn id_of(subject: &impl serde::Serialize) -> ChangeId {
     let mut request = [0; 16];
     request.copy_from_slice(&Sha256::digest(codec::encode(subject))[..16]);
@@ -43,7 +43,7 @@ impl Api {
         }
     }
 
-    /// Before a run of a protected process is erased: who did what and when, without the run's content.
+    /// Records who did what and when, without the run's content, before a run of a protected process is erased.
     pub(crate) async fn keep_trail(&self, caller: &Caller, process: &str, run: RunId) -> Result<(), Refusal> {
         if !self.bindings(&caller.org, process).await?.rules.controls.protected {
             return Ok(());
@@ -75,7 +75,7 @@ impl Api {
     }
 }
 
-/// Such as "2027-03-18T09:00:00Z u7 approved release".
+/// Describes the acts in a change, such as "2027-03-18T09:00:00Z u7 approved release".
 fn acts(change: &Object) -> Vec<String> {
     let change = Change::read_lenient(change);
     let act = |event: &Event| {

@@ -20,7 +20,7 @@ pub const DEPTH_MAX: usize = 100;
 /// twentieth of it. The rest is for submissions slightly over the cap, so that the state machine can refuse them with
 /// all issues (CAP-WHERE).
 const ARGUMENTS_OVERHEAD_BYTES: u64 = 1 << 20;
-/// Limited, because each cited file is read as a whole (FILE-VERIFY).
+/// Maximum number of evidence items, because each cited file is read as a whole (FILE-VERIFY).
 const EVIDENCE_ITEMS_MAX: usize = 1000;
 
 /// Stands for the request id in the calls that `get_work` suggests (IDEM-SCOPE).
@@ -92,7 +92,7 @@ impl Arguments {
         self.string(name).ok_or_else(|| invalid(vec![format!("{name}: missing")]))
     }
 
-    /// `None` if the text is missing, empty or only white space (NOTE-BLANK, REASON-BLANK, RENEW-RACE).
+    /// Returns a text argument, or `None` if it is missing, empty or only white space (NOTE-BLANK, REASON-BLANK, RENEW-RACE).
     pub(crate) fn non_blank(&self, name: &str) -> Option<String> {
         self.string(name).filter(|text| !text.trim().is_empty())
     }
@@ -106,7 +106,7 @@ impl Arguments {
         self.0.get(name).and_then(Value::as_object).cloned()
     }
 
-    /// Empty if the argument is missing.
+    /// Returns the items of a list argument. Empty if the argument is missing.
     pub(crate) fn items(&self, name: &str) -> &[Value] {
         self.0.get(name).and_then(Value::as_array).unwrap_or_default()
     }
@@ -115,7 +115,7 @@ impl Arguments {
         self.0.get(name).and_then(Value::as_u64)
     }
 
-    /// By default 20 items (WORK-ORDER), or fewer if an assistant could not read them.
+    /// Returns the requested page size. The default is 20 items (WORK-ORDER), or fewer if an assistant could not read them.
     pub(crate) fn page_size(&self) -> PageSize {
         match self.number("limit").and_then(|limit| usize::try_from(limit).ok()) {
             Some(items) => page_of(items),

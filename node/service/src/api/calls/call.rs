@@ -71,7 +71,6 @@ pub(crate) enum PeerResponse {
     FreeSteps(Option<FreeSteps>),
 }
 
-/// A node's response to a call.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum CallResponse {
     Done(Envelope),
@@ -184,7 +183,6 @@ impl Api {
         }
     }
 
-    /// Handles a request from another node.
     pub async fn serve(&self, request: &[u8]) -> Vec<u8> {
         let response = match codec::decode(request) {
             Ok(PeerRequest::Call(call)) => PeerResponse::Call(self.execute_forwarded(&call).await),

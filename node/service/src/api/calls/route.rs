@@ -13,7 +13,6 @@ use crate::api::envelope::retry;
 use crate::api::signing::token;
 use crate::api::{Api, ToolId};
 
-/// The group that holds a run.
 pub(crate) fn group_of(run: RunId) -> GroupId {
     GroupId::Shard(run.0.shard)
 }
@@ -92,7 +91,7 @@ impl Api {
         Ok(shard < shards.unwrap_or(0))
     }
 
-    /// For work that must miss no shard. Other nodes may have started runs in added shards that this one has not opened yet.
+    /// Returns all shards, for work that must miss none. Fails if this node has not yet opened added shards, where runs may have started.
     pub(crate) async fn all_shards(&self) -> Result<Vec<GroupId>, Refusal> {
         let known = self.groups.shards();
         if self.shard_exists(known.total).await? {

@@ -7,7 +7,6 @@
 use agentprocess::json::{Object, Value};
 use agentprocess::{IssueList, truncate_for_issue};
 
-/// A compiled schema.
 #[derive(Debug)]
 pub(crate) enum Schema {
     Object {
@@ -30,7 +29,7 @@ pub(crate) enum Schema {
 }
 
 impl Schema {
-    /// `None` if this is no schema that this validator supports.
+    /// Compiles a JSON Schema, or returns `None` if this validator does not support it.
     pub(crate) fn compile(schema: &Value) -> Option<Self> {
         let schema = schema.as_object()?;
         let number = |key: &str| schema.get(key).and_then(Value::as_u64);

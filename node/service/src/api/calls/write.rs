@@ -36,7 +36,7 @@ impl Api {
         self.write_new(&Admission::FREE, call, shard, self.new_write(call, action)?).await
     }
 
-    /// The same for a new run or file.
+    /// Executes a write that creates a run or a file.
     pub(crate) async fn write_new(
         &self,
         admission: &Admission,

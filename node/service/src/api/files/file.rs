@@ -20,7 +20,7 @@ pub struct FileBody {
     /// A label, never a path.
     pub file_name: String,
     pub content_type: String,
-    /// In bytes.
+    /// The file's length, in bytes.
     pub length: u64,
     /// The bytes. Each part is only read when it is polled.
     pub parts: BoxStream<'static, Result<Vec<u8>, FileError>>,
@@ -91,7 +91,7 @@ pub(crate) struct Download {
 }
 
 impl Download {
-    /// Its owner holds a permit of [`Api::downloads`].
+    /// Starts a download. Its owner must hold a permit of [`Api::downloads`].
     pub(crate) fn new(api: &Arc<Api>, org: String, file: FileId) -> Self {
         Self { api: Arc::clone(api), org, file, hash: Sha256::new() }
     }

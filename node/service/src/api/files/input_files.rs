@@ -17,7 +17,7 @@ use crate::api::{Api, FileInfos};
 /// The inputs of a version, for those who start it with texts and files.
 pub struct StartFields {
     pub inputs: Fields,
-    /// The names of those that are bound as files.
+    /// The names of the inputs that are bound as files.
     pub files: BTreeSet<String>,
 }
 
@@ -82,7 +82,7 @@ impl Api {
             .collect())
     }
 
-    /// Of the given version, or the latest. It may be retired, since a repeated start still gets its original answer.
+    /// Returns the start fields of this version, or of the latest. It may be retired, since a repeated start gets its original answer.
     pub async fn start_fields(&self, org: &str, process: &str, version: Option<u32>) -> Result<StartFields, Refusal> {
         let row = self.read(GroupId::Catalog, |state| {
             let Some(head) = catalog::head(state, org, process)? else { return Ok(None) };

@@ -16,7 +16,7 @@ pub(crate) fn unavailable(error: &str) -> Refusal {
 }
 
 impl Api {
-    /// `None` while the store may belong to another cluster. The shards take the bytes then.
+    /// Returns the upload store, or `None` while it may belong to another cluster. The shards take the bytes then.
     pub(crate) fn writable_upload_store(&self) -> Result<Option<&dyn UploadStore>, Refusal> {
         let Some(store) = self.upload_store.as_deref() else { return Ok(None) };
         Ok(self.standing()?.uses_stores().then_some(store))

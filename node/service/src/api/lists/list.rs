@@ -40,12 +40,12 @@ impl<K> Default for Position<K> {
 }
 
 impl<K: Copy + Ord> Position<K> {
-    /// After this key in all shards.
+    /// Returns the position after this key in all shards.
     pub(crate) fn after(key: K) -> Self {
         Self { after: Some(key), lagging: BTreeMap::new() }
     }
 
-    /// After this key in one shard, and at the start of all others.
+    /// Returns the position after this key in one shard, and at the start of all others.
     pub(crate) fn in_shard(shard: u16, key: K) -> Self {
         Self { after: None, lagging: [(shard, Some(key))].into() }
     }

@@ -4,7 +4,7 @@ use quorate_proto::{Page, PageSize, QueryAnswer, RunListItem, RunsKey, WorkKey, 
 
 /// Maximum total size of the items of a page, as JSON. A page with a single item may be larger.
 pub(crate) const PAGE_BYTES_MAX: u64 = 2 << 20;
-/// The same for a call without `limit`. With the fields that are not counted, a page stays below the 60,000 characters that
+/// The size of a page for a call without `limit`. With the fields that are not counted, it stays below the 60,000 characters that
 /// assistants take.
 pub(crate) const DEFAULT_PAGE_BYTES: u64 = 50_000;
 
@@ -16,10 +16,8 @@ pub(crate) fn page_of(items: usize) -> PageSize {
 pub(crate) trait ListRow: Sized {
     type Key: Copy + Ord;
 
-    /// The page in an answer to a query for such rows.
     fn page(answer: QueryAnswer) -> Option<Page<Self::Key, Self>>;
 
-    /// The size of the row on a page.
     fn bytes(&self) -> u64;
 }
 

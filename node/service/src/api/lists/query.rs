@@ -27,16 +27,14 @@ use crate::api::runs::call_list::CallItem;
 use crate::api::work::backlogs;
 use crate::api::{Api, acquire_permit};
 
-/// Time limit of a query to one group.
 pub(crate) const QUERY_LIMIT: Duration = Duration::from_secs(8);
 /// Delay before groups that did not answer are asked again.
 const RETRY_DELAY: Duration = Duration::from_millis(25);
-/// Shorter than the time that a list waits for a node.
+/// Time limit for listing one group. It is shorter than the time that a list waits for a node.
 const GROUP_LIST_LIMIT: Duration = Duration::from_secs(1);
 /// How many ticks a read proposes at most. One tick fires all due timers of a run, but only some of a shard's.
 pub(crate) const TICKS_MAX: usize = 8;
 
-/// One query for several groups.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct GroupsQuery {
     pub(crate) groups: Vec<GroupId>,
@@ -132,7 +130,6 @@ impl Api {
         }
     }
 
-    /// Answers a query for the groups that this node leads.
     pub(crate) async fn answer_query(&self, GroupsQuery { groups, query }: GroupsQuery) -> QueryResponse {
         let query = Arc::new(query);
         // A group without a majority must not delay the others of a list.

@@ -6,7 +6,7 @@ use crate::api::Api;
 use crate::api::envelope::retry;
 use crate::api::lists::list::LIST_LIMIT;
 
-/// Up to this number of items, the read is short enough for each page.
+/// Maximum number of inbox items for a read that is cheap enough to run on every page.
 const SHORT_MAX: usize = 10;
 
 impl Api {
@@ -23,7 +23,6 @@ impl Api {
     }
 }
 
-/// Whether the query reads many items.
 pub(crate) fn is_long(query: &InboxQuery) -> bool {
     query.limit > SHORT_MAX || !query.search.is_empty()
 }

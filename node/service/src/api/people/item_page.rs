@@ -9,7 +9,7 @@ use crate::api::Api;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::retry;
 
-/// By file id.
+/// The metadata of files, by file id.
 pub type FileInfos = BTreeMap<String, FileInfo>;
 
 impl Api {

@@ -12,11 +12,11 @@ use super::names::Names;
 use crate::api::Api;
 use crate::api::envelope::{self, Envelope, retry};
 
-/// Each part has at most 1,000 changes, or about 1 MiB.
+/// Maximum number of journal parts that are read. Each has at most 1,000 changes, or about 1 MiB.
 const PARTS_MAX: usize = 10;
 
 impl Api {
-    /// Like [`Self::last_changes`], but ten times as many. That is the whole journal of nearly every run.
+    /// Reads ten times as many changes as [`Self::last_changes`]. That is the whole journal of nearly every run.
     pub async fn long_journal(&self, reader: &Caller, run: RunId, before: Option<u64>) -> Result<JournalPart, Refusal> {
         let mut journal = self.last_changes(reader, run, before).await?;
         for _ in 1..PARTS_MAX {

@@ -25,13 +25,13 @@ use crate::api::Api;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::{self, Envelope, retry};
 
-/// Nothing waits longer for names. It shows ids instead.
+/// Time limit for reading names. After it, ids are shown instead.
 const NAMES_LIMIT: Duration = Duration::from_secs(1);
 
 /// The people of an organization. It holds a state of the catalog, so drop it soon.
 #[derive(Clone, Default)]
 pub struct Names {
-    /// `None` if it did not answer.
+    /// The catalog's state, or `None` if it did not answer.
     catalog: Option<GroupState>,
     org: String,
 }
@@ -42,18 +42,18 @@ impl Names {
         Self { catalog: catalog.ok().and_then(Result::ok), org: org.to_owned() }
     }
 
-    /// Those of another organization, at the same moment.
+    /// Returns the names of another organization, from the same state of the catalog.
     #[must_use]
     pub fn in_organization(&self, org: &str) -> Self {
         Self { catalog: self.catalog.clone(), org: org.to_owned() }
     }
 
-    /// Such as “Mira Lee (mira@example.com)” for an identity id or an address. An agent or an unknown person stays as it is.
+    /// Returns a name such as “Mira Lee (mira@example.com)” for an identity id or an address. An agent or unknown person stays as it is.
     pub fn of(&self, who: &str) -> String {
         self.find(who).unwrap_or_else(|| who.to_owned())
     }
 
-    /// Those of the bindings. Without an answer of the catalog, there are none.
+    /// Returns the titles in the bindings of a process. There are none if the catalog did not answer.
     pub fn titles(&self, process: &str) -> Titles {
         let rules = self.catalog.as_ref().and_then(|catalog| bindings::rules(catalog, &self.org, process).ok()?);
         rules.map(|row| row.rules.controls.titles).unwrap_or_default()
@@ -64,7 +64,7 @@ impl Names {
         id_of(self.catalog.as_ref()?, &self.org, address).ok()?
     }
 
-    /// `None` if no person is known by this identity id or address.
+    /// Returns the name of the person with this identity id or address, if she is known.
     pub fn find(&self, who: &str) -> Option<String> {
         label(self.catalog.as_ref()?, &self.org, who).ok()?
     }
@@ -215,13 +215,13 @@ struct OpenRun {
     more_held_events: bool,
 }
 
-/// By `inputs` or `steps.ID`.
+/// Returns the declared fields of a process, under `inputs` or `steps.ID`.
 fn declared(process: &Process) -> impl Iterator<Item = (String, &agentprocess::Fields)> {
     let outputs = process.steps.iter().filter_map(|step| Some((format!("steps.{}", step.id), &step.work()?.output)));
     outputs.chain([("inputs".to_owned(), &process.inputs)])
 }
 
-/// See [`RunContext::choices`].
+/// Returns the paths of the fields with a `one_of`. See [`RunContext::choices`].
 fn choices(process: &Process) -> BTreeSet<String> {
     let mut choices = BTreeSet::new();
     for (place, fields) in declared(process) {

@@ -8,7 +8,7 @@ use crate::api::Api;
 use crate::api::envelope::{self, Envelope};
 
 impl Api {
-    /// `version` is `PROCESS/NUMBER`. `None` if there is no such version, or if it is retired.
+    /// Reads the inputs of a version, named `PROCESS/NUMBER`. `None` if there is no such version, or if it is retired.
     pub(crate) async fn read_inputs(&self, org: &str, version: &str) -> Option<Envelope> {
         let (process, number) = version.split_once('/')?;
         let number: u32 = number.parse().ok()?;

@@ -13,11 +13,11 @@ use crate::api::Api;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::{self, Envelope, retry};
 
-/// All actions of a run fit into this. Large bound values may not.
+/// Maximum size of an answer. All actions of a run fit into it, but large bound values may not.
 const BYTES_MAX: u64 = 8 << 20;
 
 impl Api {
-    /// The answer as JSON.
+    /// Returns the actions of a run or work item as JSON.
     pub async fn stored_actions(&self, reader: &Caller, of: ActionsOf) -> Result<Object, Refusal> {
         // A node that has just joined learns the level late. It must not show an approval without its actions.
         if !self.has_level(FeatureLevels::ACTIONS).await? {
@@ -51,7 +51,7 @@ impl Api {
         read(&self.stored_actions(reader, of).await?)
     }
 
-    /// For a list, with one query for each shard. Each answer has at most `bytes_max`. Those that the reader cannot see are missing.
+    /// Reads the actions of several runs with one query per shard, each of at most `bytes_max`. Omits those that the reader cannot see.
     pub async fn actions_of_several(
         &self,
         reader: &Caller,

@@ -13,7 +13,7 @@ use crate::api::calls::route::group_of;
 use crate::api::envelope::storage_error;
 
 impl Api {
-    /// For each view with run data that a tool returns. The protocol promises the verdict, so only a caller who has waived it gets none.
+    /// Protects blind samples in a view with run data. The protocol promises the verdict, so only a caller who has waived it gets none.
     pub(crate) async fn guard_verdicts(
         &self,
         caller: &Caller,
@@ -34,7 +34,7 @@ impl Api {
         Ok(())
     }
 
-    /// For changes that go into a signed record, which cannot leave anything out.
+    /// Protects blind samples in changes that go into a signed record, which cannot leave anything out.
     pub(crate) async fn guard_record(&self, run: RunId, changes: &[Object]) -> Result<(), Refusal> {
         let changes: Vec<_> = changes.iter().map(Change::read_lenient).collect();
         let kinds = || changes.iter().flat_map(Change::kinds);

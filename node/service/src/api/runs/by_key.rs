@@ -20,7 +20,6 @@ pub struct EventByKey {
     pub test: bool,
     pub name: String,
     pub data: Option<Object>,
-    /// The request id.
     pub request: String,
 }
 

@@ -17,7 +17,7 @@ use crate::api::lists::page::page_of;
 const LIMIT_MAX: usize = 100;
 
 impl Api {
-    /// `only` is the step id and the number of one call.
+    /// Reads a run's tool calls. `only` selects one call by step id and number.
     pub async fn run_calls(
         &self,
         reader: &Caller,

@@ -25,7 +25,7 @@ use crate::api::calls::call::Call;
 use crate::api::envelope::{retry, storage_error};
 use crate::api::lists::query::QUERY_LIMIT;
 
-/// Longer than an election, and short enough to answer the call in its own time limit.
+/// Time limit of a reservation: longer than an election, and short enough to answer the call within its own limit.
 const RESERVATION_TIME: Duration = Duration::from_secs(5);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 pub(super) const UNEXPECTED: &str = "unexpected answer of the shard";
@@ -108,7 +108,7 @@ impl Api {
         Ok(wrap(&clearance))
     }
 
-    /// `None` if the amount is reserved. A reservation of unknown outcome ends with its claim. `level` is that of the run's shard.
+    /// Reserves an amount, or returns the obstacle. A reservation of unknown outcome ends with its claim. `level` is the run's shard's.
     async fn reserve(&self, wanted: &Reserve, level: u32, deadline: Instant) -> Option<Obstacle> {
         let name = limit_name(&wanted.id.counter.limit);
         let command = Command::Shard(ShardCommand::Counter(Box::new(CounterCommand::Reserve(wanted.clone()))));

@@ -23,7 +23,7 @@ use crate::api::lists::page::page_of;
 const FIGURES_LIMIT: Duration = Duration::from_secs(3);
 const RUNS_PER_PAGE: usize = 50;
 
-/// Only for those who read all runs of the process.
+/// The figures of a process, which are only for those who may read all its runs.
 impl Api {
     pub async fn figures(&self, reader: &Caller, name: &str, query: &FiguresQuery) -> Result<ProcessFigures, Refusal> {
         let has_open_work = self.groups.feature_level() >= FeatureLevels::OPEN_WORK;
@@ -97,7 +97,7 @@ impl Api {
         Ok((FoundRuns { items: rows.into_iter().map(|(_, row)| row.item).collect(), next }, selection))
     }
 
-    /// That of the days in the figures. `None` means UTC.
+    /// Returns the time zone of the days in the figures. `None` means UTC.
     pub fn time_zone(&self, org: &str) -> Option<String> {
         self.organizations
             .get()

@@ -16,7 +16,7 @@ use super::counters::UNEXPECTED;
 use crate::api::Api;
 use crate::api::envelope::retry;
 
-/// A lost shard must not keep people from their approvals. They read that its limits are unknown.
+/// Time limit for a forecast. A lost shard must not keep people from their approvals: they read that its limits are unknown.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 const DEPTH_MAX: usize = 4;
 

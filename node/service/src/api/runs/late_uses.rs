@@ -30,7 +30,7 @@ pub(crate) fn can_count_late(action: &Action) -> bool {
 }
 
 impl Api {
-    /// After a write. A person who has corrected a payment expects the next run to be stopped.
+    /// Counts a shard's late uses right after a write: a person who has corrected a payment expects the next run to be stopped.
     pub(crate) async fn count_own_late_uses(&self, shard: u16) {
         if self.groups.feature_level() < FeatureLevels::QUESTIONS {
             return;

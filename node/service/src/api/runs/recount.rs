@@ -34,14 +34,14 @@ pub(crate) struct Recount<'a> {
 
 /// What other rules would take in.
 struct Preview {
-    /// By the name of the limit.
+    /// The tally of each limit, by the limit's name.
     tallies: BTreeMap<String, CallTally>,
     /// False if the time was too short, or a shard did not answer.
     is_complete: bool,
 }
 
 impl Recount<'_> {
-    /// After the shards have got new rules. With few earlier calls, no action has to wait then.
+    /// Starts the recount after the shards have got new rules. With few earlier calls, no action then has to wait.
     pub(crate) async fn begin(&self) {
         let whole = async {
             let shards = self.shards().await?;
@@ -67,7 +67,7 @@ impl Recount<'_> {
         self.finish(&[shard]).await.map(|()| false)
     }
 
-    /// Returns whether the shard has more.
+    /// Sends one page of a shard's earlier calls. Returns whether the shard has more.
     async fn send_page(&self, shard: u16) -> Result<bool, Refusal> {
         let RecountPage { number, stage, uses, more, .. } = self.ask(shard, Wanted::Uses {}).await?;
         if stage >= Stage::Sent {
@@ -114,7 +114,7 @@ impl Recount<'_> {
         Ok(shards.into_iter().zip(pages).collect())
     }
 
-    /// For a change of bindings: one line for each limit that takes in earlier calls, and one for what they cannot know.
+    /// Describes the effect of changed bindings: one line for each limit that takes in earlier calls, and one for what they cannot know.
     pub(crate) async fn consequences(&self, before: &ToolRules, after: &ToolRules) -> Result<Vec<String>, Refusal> {
         let changed = changed_limits(before, after);
         if changed.is_empty() {

@@ -13,7 +13,7 @@ use crate::api::lists::list::Position;
 use crate::api::lists::page::page_of;
 
 impl Api {
-    /// An owner gets those of their processes.
+    /// Lists the runs that wait after a restore. An owner gets those of their processes.
     pub async fn restored_runs(&self, reader: &Caller, query: &RestoredQuery) -> Result<RestoredRuns, Refusal> {
         let limit = query.limit.unwrap_or(RESTORED_RUNS_MAX).clamp(1, RESTORED_RUNS_MAX);
         let filter = RestoredFilter { process: query.process.clone(), run: None };
@@ -28,7 +28,7 @@ impl Api {
         Ok(RestoredRuns { items: read(&rows)?, next: next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next))) })
     }
 
-    /// `None` if the run does not wait, or the reader does not own it.
+    /// Returns a run that waits after a restore. `None` if it does not wait, or the reader does not own it.
     pub(crate) async fn restored_run(&self, reader: &Caller, run: RunId) -> Result<Option<RestoredRun>, Refusal> {
         if !self.shard_exists(run.0.shard).await? {
             return Ok(None);

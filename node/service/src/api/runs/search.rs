@@ -27,17 +27,17 @@ use crate::api::lists::page::{PAGE_BYTES_MAX, page_of};
 use crate::api::lists::query::QUERY_LIMIT;
 use crate::api::people::notices::groups_with_members;
 
-/// Steps of each cause in a list of stuck steps.
+/// Maximum number of steps of each cause in a list of stuck steps.
 const STUCK_PER_CAUSE_MAX: usize = 100;
 /// The stuck steps of an owner can lie between those of other processes. So many pages of each cause are read to find them.
 const OWNER_PAGES_MAX: usize = 20;
-/// So many groups without members are listed.
+/// Maximum number of groups without members that are listed.
 const GROUPS_MAX: usize = 20;
 /// After this time, a step that no agent has claimed is stuck.
 const UNCLAIMED_MS: i64 = 3_600_000;
 /// After this time, a work item without a due time is stuck. The operators are then reminded of it, too.
 const UNDECIDED_MS: i64 = 7 * 24 * 3_600_000;
-/// Changes of a run in one answer.
+/// Maximum number of changes of a run in one answer.
 const CHANGES_MAX: u64 = 1000;
 
 /// A page of runs, or of their work items.
@@ -57,7 +57,7 @@ pub struct StuckSteps {
     pub cause: &'static str,
     /// The group without members.
     pub group: Option<String>,
-    /// The oldest problem first.
+    /// The stuck steps, with the oldest problem first.
     pub items: Vec<Value>,
     pub has_more: bool,
 }

@@ -20,15 +20,15 @@ use crate::api::{Api, random_bytes};
 pub(crate) struct KeyUse(&'static str);
 
 impl KeyUse {
-    /// Claim tokens.
+    /// The key signs claim tokens.
     pub(crate) const TOKEN: Self = Self("quorate token 1");
     pub(crate) const CURSOR: Self = Self("quorate cursor 1");
     pub(crate) const URL: Self = Self("quorate url 1");
-    /// File ids.
+    /// The key derives file ids.
     pub(crate) const UPLOAD: Self = Self("quorate upload 1");
     /// Join tokens of new nodes.
     pub(crate) const JOIN: Self = Self("quorate join 1");
-    /// Sessions of the pages.
+    /// The key signs sessions of the pages.
     pub(crate) const SESSION: Self = Self("quorate session 1");
     /// Sign-ins that are not complete.
     pub(crate) const SIGN_IN: Self = Self("quorate sign-in 1");
@@ -66,7 +66,7 @@ impl Key {
         self.mac(usage, parts).finalize().into_bytes().into()
     }
 
-    /// Compares in constant time.
+    /// Verifies a MAC in constant time.
     pub(crate) fn verify(&self, usage: KeyUse, parts: &[&[u8]], mac: &[u8]) -> bool {
         self.mac(usage, parts).verify_slice(mac).is_ok()
     }
@@ -164,7 +164,6 @@ impl Api {
         self.key_ring.update(catalog)
     }
 
-    /// Refuses a key that an operator has withdrawn.
     pub(crate) fn check_withdrawn(&self, id: u32, usage: KeyUse) -> Result<(), Refusal> {
         if !self.key_ring.is_withdrawn(id) {
             return Ok(());

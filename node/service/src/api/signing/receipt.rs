@@ -21,13 +21,13 @@ fn signing_key(key: &Key) -> SigningKey {
     SigningKey::from_bytes(&key.sign(KeyUse::RECEIPT, &[]))
 }
 
-/// It is also the key's id: after a restore, a number of the key ring can belong to another key.
+/// Encodes the public key. It is also the key's id: after a restore, a number of the key ring can belong to another key.
 fn public(key: &SigningKey) -> String {
     URL_SAFE_NO_PAD.encode(key.verifying_key().as_bytes())
 }
 
 impl Api {
-    /// Has no `iat`, since libraries refuse one that is ahead of their clock.
+    /// Signs a receipt. It has no `iat`, since libraries refuse one that is ahead of their clock.
     pub(crate) fn sign_receipt(
         &self,
         mut claims: Object,

@@ -16,7 +16,7 @@ use super::keys::KeyUse;
 use super::signed_text;
 use crate::api::Api;
 
-/// A longer session leaves its groups in the catalog: nginx accepts only 4 KB of response headers by default.
+/// Maximum size of a session. A longer one leaves its groups in the catalog: nginx accepts only 4 KB of response headers by default.
 const COMPRESSED_BYTES_MAX: usize = 600;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,12 +77,12 @@ impl Api {
         Ok(signed_text::sign(&self.signing_key().await?, KeyUse::SIGN_IN, &[], &attempt))
     }
 
-    /// What [`Self::sign_attempt`] has signed.
+    /// Verifies and returns a sign-in attempt that [`Self::sign_attempt`] has signed.
     pub async fn attempt(&self, text: &str) -> Result<Option<Vec<u8>>, Refusal> {
         self.open(text, KeyUse::SIGN_IN).await
     }
 
-    /// `None` also if the key was withdrawn.
+    /// Verifies and decodes a signed text. Returns `None` if it is invalid, or its key was withdrawn.
     async fn open<T: DeserializeOwned>(&self, text: &str, usage: KeyUse) -> Result<Option<T>, Refusal> {
         match self.verify(text, usage, &[]).await {
             Err(refusal) if refusal.code == Code::Invalid => Ok(None),

@@ -19,7 +19,7 @@ pub(crate) fn create(key: &Key, org: &str, claim: &Claim) -> String {
     signed_text::sign_encoded(key, KeyUse::TOKEN, org.as_bytes(), &payload)
 }
 
-/// Only the caller who made the claim may use its token (TOKEN-OTHER).
+/// Whether the caller made the token's claim. Nobody else may use the token (TOKEN-OTHER).
 pub(crate) fn is_holder(caller: &Caller, token: &Token) -> bool {
     caller.kind == CallerKind::Agent && caller.id == token.holder
 }

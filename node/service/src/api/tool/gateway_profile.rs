@@ -74,7 +74,7 @@ impl Api {
     }
 }
 
-/// `None` leaves it to the hint of the tool whether the call only reads.
+/// Classifies a gateway's call by the rules. With `None`, the tool's hint decides whether the call only reads.
 fn rule_of(rules: &ToolRules, tool: &str, arguments: &Value, level: u32) -> Option<&'static str> {
     let Some(bound) = rules.actions().find(|bound| bound.tool == tool) else {
         return rules.writes(tool).map(|writes| if writes { "write" } else { "read" });

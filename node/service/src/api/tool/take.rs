@@ -27,7 +27,7 @@ use crate::api::resources::{PROCESS_WORK, WORK};
 use crate::api::updates::subscriptions::RESOURCES_MAX;
 use crate::api::{Api, ToolId};
 
-/// Short, because the caller may have gone away before it got the claim.
+/// The first lease of a take. It is short, because the caller may have gone away before it got the claim.
 const FIRST_LEASE_S: u64 = 30;
 /// How many shards a take tries before it answers without a step.
 const ROUNDS_MAX: usize = 4;
@@ -41,7 +41,7 @@ pub fn is_empty_take(answer: &Envelope) -> bool {
     answer.data() == EMPTY
 }
 
-/// Until here, an empty take is a refusal, so that no copy of it is still on its way when the client gets the answer.
+/// Turns the refusal of an empty take into success. It is a refusal until here, so that no copy of it is under way after the answer.
 pub(crate) fn without_no_work(answer: Envelope) -> Envelope {
     if answer.error_code == Some(Code::Conflict) && answer == envelope::refused(&oldest::no_work()) {
         return envelope::ok(&with_claim(Object::new().into(), Value::Null));
@@ -93,7 +93,7 @@ impl Api {
         result
     }
 
-    /// `false` without a name, or without an answer of the catalog. One known name is enough, so an agent can start before its next process.
+    /// Whether names are given and the catalog knows none. One known name is enough, so an agent can start before its next process exists.
     async fn are_all_unknown(&self, org: &str, processes: &BTreeSet<String>) -> bool {
         let in_state = |state: &GroupState| processes.iter().all(|name| catalog::head(state, org, name) == Ok(None));
         !processes.is_empty()

@@ -25,7 +25,7 @@ const READS_MAX: usize = 50;
 const ARGUMENTS_MAX: usize = 100;
 const NAME_BYTES_MAX: usize = 200;
 const DEFINITION_BYTES_MAX: usize = 16 * 1024;
-/// Views put a definition into further objects, and must stay readable.
+/// Maximum nesting depth of a tool's definition. Views put it into further objects, and must stay readable.
 const DEFINITION_DEPTH_MAX: usize = 20;
 /// `quorate_steps` reads at most this many processes, and versions of each.
 const PROCESSES_MAX: usize = 1000;

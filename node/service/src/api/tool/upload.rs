@@ -18,7 +18,7 @@ use crate::api::sha256::Sha256;
 use crate::api::signing::keys::KeyUse;
 use crate::api::usage_limits::Admission;
 
-/// Each chunk is one log entry.
+/// The size of a file's chunks. Each is one log entry.
 const CHUNK_BYTES: usize = 256 * 1024;
 /// How many homes an upload tries while its request id moves.
 const HOMES_MAX: usize = 3;

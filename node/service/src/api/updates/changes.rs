@@ -102,7 +102,6 @@ impl Api {
         }
     }
 
-    /// Answers the query of another node.
     pub(crate) async fn answer_changes(&self, query: ChangesQuery) -> PeerResponse {
         match self.groups.leader(GroupId::Shard(query.shard)) {
             Leader::Here => PeerResponse::Changes(self.local_changes(query).await),

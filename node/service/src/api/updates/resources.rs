@@ -14,17 +14,17 @@ use crate::api::work::work_list::WorkList;
 
 /// The work list of the caller.
 pub const WORK: &str = "work://ready";
-/// Comes before the name of a process: the caller's work in that process.
+/// The URI prefix before the name of a process, for the caller's work in that process.
 pub const PROCESS_WORK: &str = "work://ready/";
-/// Comes before the id of a run.
+/// The URI prefix before the id of a run.
 pub const RUN: &str = "run://";
 
-/// No process has a longer name.
+/// Maximum length of a process name.
 pub(crate) const NAME_BYTES_MAX: usize = 64;
 
 #[derive(Clone, Copy)]
 enum Resource<'a> {
-    /// In one process, or in all.
+    /// The work list of one process, or of all.
     Work(Option<&'a str>),
     Run(RunId),
 }

@@ -40,9 +40,9 @@ struct Table {
     last_number: u64,
     /// Position of the subscriber that is notified first. It advances each time, so that all get their turn.
     next_start: usize,
-    /// By topic and number of the subscription.
+    /// The subscriptions, by topic and subscription number.
     by_topic: BTreeMap<(Topic, u64), Entry>,
-    /// For the topics that are work lists of agents.
+    /// The wave of wake-ups for each topic that is a work list of agents.
     waves: BTreeMap<Topic, Wave>,
     /// How many subscriptions each caller has.
     callers: BTreeMap<CallerKey, usize>,
@@ -70,7 +70,7 @@ impl Table {
     }
 }
 
-/// Organization and identity id.
+/// A caller's organization and identity id.
 type CallerKey = (String, String);
 
 struct Entry {
@@ -118,7 +118,7 @@ impl Subscriptions {
         self.add_with_lists(caller, resources, BTreeMap::new())
     }
 
-    /// The same, if some topics are work lists of agents.
+    /// Adds a subscription in which some topics are work lists of agents.
     pub(crate) fn add_with_lists(
         self: &Arc<Self>,
         caller: &Caller,
@@ -161,7 +161,7 @@ impl Subscriptions {
         })
     }
 
-    /// `None`: anything may have changed.
+    /// Wakes the subscribers of these topics. `None` means that anything may have changed.
     pub fn notify(&self, topics: Option<&BTreeSet<Topic>>) {
         let (mut table, now) = (self.table(), Instant::now());
         let Some(topics) = topics else {

@@ -30,7 +30,7 @@ const LIST_TIME_LIMIT: Duration = Duration::from_mins(1);
 pub(super) struct Outcome {
     pub(super) id: Option<String>,
     pub(super) result: Result<Accepted, Refusal>,
-    /// [`Content::note`].
+    /// The note of the delivery, from [`Content::note`].
     pub(super) note: Option<String>,
 }
 
@@ -187,7 +187,7 @@ impl Api {
     }
 }
 
-/// Longer than the request ids of clients, so that nobody can use it first and so suppress a delivery.
+/// Derives a delivery's request id. It is longer than those of clients, so that nobody can use it first and suppress the delivery.
 fn request_id(delivery: &str) -> String {
     format!("webhook:{}", hex(&Sha512::digest(delivery)))
 }

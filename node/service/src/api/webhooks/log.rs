@@ -28,7 +28,7 @@ const ACCEPTED_INTERVAL_MS: i64 = 1000;
 #[derive(Default)]
 pub(crate) struct LogLimits(Mutex<Recent>);
 
-/// Times are uptimes.
+/// The recent requests to webhooks. Its times are uptimes.
 #[derive(Default)]
 struct Recent {
     /// The time of the first unverified request, and how many there were since.
@@ -41,7 +41,7 @@ impl LogLimits {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// For how many unverified requests this one is stored. A burst counts as enough to tell the owners.
+    /// Returns how many unverified requests this one is stored for, if it is stored. A burst counts as enough to tell the owners.
     fn unverified(&self, webhook: &WebhookId, uptime_ms: i64) -> Option<u32> {
         let recent = &mut self.lock().unverified;
         recent.retain(|_, (at, _)| uptime_ms - *at < UNVERIFIED_INTERVAL_MS);

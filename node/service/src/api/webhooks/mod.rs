@@ -22,13 +22,12 @@ pub use verify::check_signature;
 /// The largest body of a delivery.
 pub const BODY_BYTES_MAX: usize = 1 << 20;
 
-/// A request to an inbound webhook.
 #[derive(Clone, Debug)]
 pub struct InboundRequest {
     pub webhook: WebhookId,
-    /// By name in lower case.
+    /// The HTTP headers, by lower-case name.
     pub headers: BTreeMap<String, String>,
-    /// As it was sent. `None` if it has more than [`BODY_BYTES_MAX`] bytes.
+    /// The body as it was sent. `None` if it has more than [`BODY_BYTES_MAX`] bytes.
     pub body: Option<Vec<u8>>,
     /// The sender's IP address, for the audit log.
     pub address: Option<String>,
@@ -55,7 +54,7 @@ impl Verified {
         wants_empty_answer(&self.binding, self.body())
     }
 
-    /// `None` if neither the bindings nor the URL choose one.
+    /// Returns the delivery's mode, or `None` if neither the bindings nor the URL choose one.
     fn mode(&self) -> Option<InboundMode> {
         self.binding.modes.fixed.or(self.request.test.then_some(InboundMode::Test))
     }
@@ -71,7 +70,7 @@ pub enum Accepted {
     Ignored(String),
     /// The sender checks the URL, and wants this text back.
     Challenge(String),
-    /// One for each element of a list.
+    /// One result for each element of a list in the body.
     Several(Vec<Accepted>),
 }
 

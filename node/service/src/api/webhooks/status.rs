@@ -77,7 +77,7 @@ impl Api {
         self.groups.propose(shard, Command::Shard(command)).await?.map(drop)
     }
 
-    /// Empty if their shard does not answer.
+    /// Returns the delivery counts of each inbound webhook. Empty if their shard does not answer.
     async fn delivery_counts(&self, org: &str, process: &str) -> BTreeMap<String, DeliveryCounts> {
         if self.check_level(FeatureLevels::CONTROLS).is_err() {
             return BTreeMap::new();
@@ -92,7 +92,7 @@ impl Api {
         counts.into_iter().collect()
     }
 
-    /// Also returns whether all shards have answered.
+    /// Collects the webhook state of all shards, and returns whether all have answered.
     async fn gather_webhooks(&self, org: &str, process: &str) -> Result<(ShardWebhooks, bool), Refusal> {
         let mut all = ShardWebhooks::default();
         if !self.has_level(FeatureLevels::BINDINGS).await? {

@@ -33,7 +33,7 @@ impl Api {
         })
     }
 
-    /// Also returns the names of all inbound webhooks of the process.
+    /// Returns an inbound webhook, and the names of all inbound webhooks of its process.
     pub async fn inbound_webhook(&self, webhook: &WebhookId) -> Result<(InboundWebhook, Vec<String>), Refusal> {
         let mut inbound = self.bindings(&webhook.org, &webhook.process).await?.inbound;
         let bound = inbound.keys().cloned().collect();

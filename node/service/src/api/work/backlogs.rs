@@ -17,7 +17,7 @@ use crate::api::Api;
 
 /// How often the shards are asked while agents find work without that, at most.
 const SURVEY_INTERVAL: Duration = Duration::from_millis(250);
-/// Such a survey delays a call that does not need it.
+/// A survey of backlogs that takes longer than this counts as slow, since it delays a call that does not need it.
 const SHORT_LIMIT: Duration = Duration::from_millis(100);
 /// After a slow survey, the next one waits this many times as long.
 const PAUSE_FACTOR: u32 = 10;
@@ -118,7 +118,7 @@ impl Backlog<'_> {
         steps.min_by_key(|(shard, since)| since - if *shard == own { OWN_BONUS_MS } else { 0 }).map(|(shard, _)| shard)
     }
 
-    /// For a call that expects a step in `own`: another shard, if its steps have waited much longer.
+    /// Returns another shard than `own` if its steps have waited much longer.
     pub(crate) async fn starving_shard(&self, own: u16) -> Option<u16> {
         // All agents of an organization share this first look, and usually need no second one.
         let mut anybody = Caller::new(&self.caller.org, CallerKind::Agent, "");

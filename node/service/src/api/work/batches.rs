@@ -31,7 +31,7 @@ pub(crate) const CALLS_MIN: usize = 5;
 const SURVEY_INTERVAL: Duration = Duration::from_millis(250);
 /// Steps whose leader is this node count as this much older, because their claims and submissions need no forwarding.
 const LOCAL_BONUS_MS: i64 = 500;
-/// For the same reason, a contended queue waits this long for a local step before it waits for others.
+/// How long a contended queue waits for a local step, which needs no forwarding, before it waits for others.
 const LOCAL_WAIT: Duration = Duration::from_millis(5);
 const CONTENDED_FOR: Duration = Duration::from_millis(250);
 /// After a leader has not answered, calls read the ordinary list for this long.
@@ -55,7 +55,7 @@ struct Queue {
 }
 
 impl Queue {
-    /// Also removes the calls that have ended.
+    /// Counts the waiting calls, and removes those that have ended.
     fn count_waiting(&self) -> usize {
         let mut calls = lock(&self.calls);
         calls.retain(|call| !call.is_closed());
@@ -94,7 +94,7 @@ impl Api {
             && self.groups.feature_level() >= FeatureLevels::WORK_BATCHES
     }
 
-    /// `None` if no step is ready, none was free before the deadline, or a leader did not answer.
+    /// Waits for a step from the next batch. `None` if no step is ready, none was free before the deadline, or a leader did not answer.
     pub(super) async fn step_from_batch(&self, list: &WorkList, deadline: Instant) -> Option<OfferedStep> {
         let hash = Sha256::digest(codec::encode(list)).into();
         let queue = Arc::clone(lock(&self.work_batches.queues).insert(hash));
@@ -192,7 +192,7 @@ impl Api {
         Some(())
     }
 
-    /// The shards must have the same leader.
+    /// Asks a leader for free steps in these shards, which must all have that leader.
     async fn ask_for_free_steps(&self, list: &WorkList, shards: Vec<u16>, question: Question) -> Option<FreeSteps> {
         let group = GroupId::Shard(*shards.first()?);
         let request = FreeStepsRequest { list: list.clone(), shards, question };

@@ -32,7 +32,7 @@ pub(crate) struct FreeStepsRequest {
 pub(crate) enum Question {
     /// The leader does not confirm that it leads, so the answer is only a hint.
     Look,
-    /// The same, once a step is free.
+    /// Like `Look`, but the leader answers once a step is free.
     Wait,
     /// Offers at most this many steps of the first shard (READ-FRESH).
     Offer(u16),
@@ -56,7 +56,7 @@ pub(crate) struct OfferedStep {
 }
 
 impl Api {
-    /// `None` if this node cannot answer for one of the shards. The ordinary list then deals with the cause.
+    /// Answers a request for free steps. `None` if this node cannot answer for one of the shards: the ordinary list then handles the cause.
     pub(crate) async fn answer_free_steps(&self, request: &FreeStepsRequest) -> Option<FreeSteps> {
         let FreeStepsRequest { list, shards, question } = request;
         let groups: Vec<_> = shards.iter().copied().map(GroupId::Shard).collect();

@@ -35,7 +35,7 @@ pub(crate) struct Offers {
     listed_first: Mutex<ExpiringMap<(String, String)>>,
     /// Organization and id of the identities that have called this node, and lost the claim of such a step.
     competing: Mutex<ExpiringMap<(String, String)>>,
-    /// In the shards that this node leads. Includes offers that have ended lately.
+    /// The offered steps in the shards that this node leads. Includes offers that ended recently.
     pub(super) offered: Mutex<ExpiringMap<WorkKey>>,
 }
 

@@ -10,10 +10,10 @@ use super::offers::lock;
 use crate::api::Api;
 use crate::api::updates::resources::NAME_BYTES_MAX;
 
-/// An idle `quorate worker` asks every 30 seconds. The page of a run names this time.
+/// How long an agent counts as recently seen. An idle `quorate worker` asks every 30 seconds. The page of a run names this time.
 const LATELY: Duration = Duration::from_mins(2);
 
-/// Organizations and processes. `None` stands for all processes.
+/// The organizations and processes for which agents have asked lately. `None` stands for all processes.
 pub(crate) struct RecentAgents(Mutex<ExpiringMap<(String, Option<String>)>>);
 
 impl Default for RecentAgents {

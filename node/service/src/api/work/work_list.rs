@@ -37,7 +37,7 @@ impl WorkList {
 pub(crate) type WorkPage = ListPage<WorkListItem>;
 
 impl Api {
-    /// Leaves nothing out.
+    /// Returns a page of the work list that leaves no step out.
     pub(crate) async fn work_page(
         &self,
         list: &WorkList,

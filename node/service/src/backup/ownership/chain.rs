@@ -30,7 +30,7 @@ use crate::backup::contract::may_lack_create_only;
 pub(super) const MARK: &str = "calls/mark";
 const MARK_BYTES: usize = 16;
 const FIRST: &str = ".quorate-owner";
-/// A node acts only after it has read the whole chain, and each restore adds about five links.
+/// The number of links read at once. A node acts only after it has read the whole chain, and each restore adds about five.
 const READ_AHEAD: usize = 16;
 const OVERWRITE_TIMEOUT: Duration = Duration::from_secs(4);
 
@@ -63,7 +63,7 @@ pub(super) enum Link {
     Uses {
         cluster: String,
         url: String,
-        /// Without it, the store can have a backup, but no announcement yet. Release 0.5.0 also names stores that never worked.
+        /// The mark. Without one, the store can have a backup, but no announcement yet. Release 0.5.0 also names stores that never worked.
         mark: Option<String>,
     },
     Acted {
@@ -74,7 +74,7 @@ pub(super) enum Link {
         cluster: String,
         replaced: Vec<String>,
     },
-    /// It is damaged, or from a later release.
+    /// The link is damaged, or from a later release.
     #[default]
     Unreadable,
 }
@@ -84,7 +84,7 @@ pub(super) enum Link {
 pub(super) struct Chain {
     pub(super) first: Option<OwnerFile>,
     pub(super) links: Vec<Link>,
-    /// Only a store with announcements has a mark.
+    /// Whether the store's mark is read. Only a store with announcements has one.
     pub(super) reads_mark: bool,
     pub(super) mark: Option<String>,
 }
@@ -251,7 +251,7 @@ pub(super) async fn create_first(store: &dyn ObjectStore, file: &OwnerFile) -> a
     Ok(create(store, &FIRST.into(), serde_json::to_vec(file)?.into()).await?)
 }
 
-/// For clusters of release 0.3.0. Returns whether it has worked: a write-once store refuses it.
+/// Overwrites the first owner file, for clusters of release 0.3.0. Returns whether that worked: a write-once store refuses it.
 pub(super) async fn overwrite_first(store: &dyn ObjectStore, file: &OwnerFile) -> bool {
     let written = async {
         timeout(OVERWRITE_TIMEOUT, store.put(&FIRST.into(), serde_json::to_vec(file)?.into())).await??;

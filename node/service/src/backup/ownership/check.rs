@@ -22,7 +22,7 @@ use super::{Role, Stores};
 
 /// A takeover follows its challenge later than this. So for this long after a node has read the chain, its cluster has no successor.
 const LEASE: Duration = Duration::from_secs(5);
-/// A check needs at most four new links. Each can lose against that of another cluster.
+/// Maximum number of attempts to append links. A check needs at most four, and each can lose against that of another cluster.
 const APPENDS_MAX: usize = 12;
 
 impl Stores {
@@ -93,7 +93,7 @@ impl Stores {
         Ok(None)
     }
 
-    /// Returns whether there is one.
+    /// Records a successor that the chain names. Returns whether there is one.
     fn note_successor(&self, url: &str, chain: &Chain) -> bool {
         let undone = self.findings().history.undone.clone();
         let Some(successor) = chain.successors_of(&self.cluster).find(|id| !undone.contains(*id)) else { return false };

@@ -20,7 +20,7 @@ use crate::backup::{GroupProgress, Storage, clusters, is_in_future};
 /// What a restore knows before it reads other backups.
 #[derive(Default)]
 pub struct Search {
-    /// From the latest catalog of the source.
+    /// The history of stores from the source's latest catalog.
     pub history: History,
     /// When the source was itself restored. That restore has read the backups that had ended by then.
     pub restored_at: Option<Timestamp>,
@@ -33,7 +33,7 @@ pub struct Search {
 
 #[derive(Default)]
 pub struct Family {
-    /// For the restored cluster.
+    /// The history of stores for the restored cluster.
     pub history: History,
     /// The backups that can know more than the source. If the history lacks the cluster of one, it can also be unrelated.
     pub backups: Vec<Storage>,
@@ -52,7 +52,7 @@ pub struct Family {
 #[derive(Clone)]
 pub struct FoundBackup {
     pub url: String,
-    /// Also if it has another key.
+    /// The progress of each group, even if the backup has another key.
     pub progress: Vec<GroupProgress>,
     storage: Storage,
 }

@@ -15,21 +15,21 @@ use crate::standing::Standing;
 
 /// A failed announcement stays in the status for this long. An action that waits tries again sooner.
 const CALL_FAILURE_TIME: Duration = Duration::from_secs(70);
-/// Leaders do not move for a single failed request.
+/// How long a store must fail before leaders move. They do not move for a single failed request.
 const HANDOVER_AFTER: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub(super) struct Findings {
-    /// From this node's replica of the catalog, like `standing`.
+    /// The history of stores, from this node's replica of the catalog, like `standing`.
     pub(super) history: History,
-    /// `None` until a new node has got the catalog.
+    /// Whether the cluster is held or a copy. `None` until a new node has got the catalog.
     pub(super) standing: Option<Standing>,
     pub(super) replacement: Option<Replacement>,
     pub(super) is_confirmed: bool,
     pub(super) has_unblocked_peer: bool,
     /// How many releases this node has tried.
     pub(super) releases: u64,
-    /// By URL: the number of the last release in which that store has failed.
+    /// The number of the last release in which each store failed, by URL.
     pub(super) failed_in_release: BTreeMap<String, u64>,
     blocked_since: Option<Instant>,
     pub(super) stores: BTreeMap<String, StoreFindings>,
@@ -41,18 +41,18 @@ pub(super) struct StoreFindings {
     pub(super) chain: Chain,
     /// Whether its chain was read since the start, and had the right mark.
     pub(super) has_answered: bool,
-    /// Until then, the cluster has no successor in this store.
+    /// The time until which the cluster is known to have no successor in this store.
     pub(super) owned_until: Option<Instant>,
-    /// Of the last check.
+    /// The fault that the last check found.
     pub(super) fault: Option<Fault>,
     pub(super) last_test: Option<Test>,
-    /// Of an announcement. The checks can pass meanwhile, for example while the store throttles some requests.
+    /// The last failure of an announcement. The checks can pass meanwhile, for example while the store throttles some requests.
     pub(super) call_failure: Option<(Instant, String)>,
 }
 
 pub(super) struct Test {
     pub(super) at: Instant,
-    /// Only a test that has begun after a waiver can end it.
+    /// Whether the store was waived when the test began. Only such a test can end the waiver.
     pub(super) was_waived: bool,
     pub(super) fault: Option<Fault>,
 }

@@ -23,7 +23,7 @@ use crate::runner::{Job, Next, Scope};
 /// A store that is down delays the start of a node by this much.
 const START_TIMEOUT: Duration = Duration::from_secs(3);
 const TEST_INTERVAL: Duration = Duration::from_mins(1);
-/// While the store lacks create-only writes. After other faults, the next round tests it again.
+/// The interval of tests while the store lacks create-only writes. After other faults, the next round tests it again.
 const RETEST_INTERVAL: Duration = Duration::from_secs(10);
 /// After this time in service, people have worked with a restored cluster, even if it has made no call.
 const UNDO_TIME: Duration = Duration::from_hours(1);
@@ -42,7 +42,7 @@ pub struct KeepStores {
 }
 
 impl Stores {
-    /// Before the node serves or starts a job.
+    /// Checks who owns the stores, before the node serves or starts a job.
     pub async fn ask_at_start(&self) -> anyhow::Result<()> {
         self.findings().replacement = self.groups.stored_replacement(&self.cluster)?;
         let watched = self.watched();
@@ -107,7 +107,7 @@ impl Stores {
         });
     }
 
-    /// For a node that cannot use a store itself.
+    /// Asks the other nodes about the stores, on a node that cannot use a store itself.
     async fn ask_peers(self: Arc<Self>) {
         let peers = self.groups.authorities_of_peers().await;
         let mut replacement = peers.values().find_map(|peer| {

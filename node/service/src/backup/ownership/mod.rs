@@ -53,7 +53,7 @@ pub async fn read_owners(store: &dyn ObjectStore, has_announcements: bool) -> Re
 /// What a store is to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Role {
-    /// Its `backup.url`.
+    /// The cluster's own `backup.url`.
     Own,
     /// Another store with announcements that the history needs.
     Earlier,
@@ -66,10 +66,10 @@ pub struct Stores {
     groups: Arc<RaftGroups>,
     open_store: OpenStore,
     ask_cluster: AskCluster,
-    /// By the name of their setting.
+    /// The URLs of the stores, by the name of their setting.
     pub urls: BTreeMap<String, String>,
     cluster: String,
-    /// For the backups of relatives.
+    /// The keys for reading the backups of related clusters.
     seal: Arc<Seal>,
     findings: Mutex<Findings>,
     /// Whether this node has begun a call, or signed a receipt.

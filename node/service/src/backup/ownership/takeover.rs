@@ -22,9 +22,9 @@ use super::family::learn;
 use super::{Role, Stores};
 use crate::backup::{GroupProgress, Storage};
 
-/// More than the lease of a running cluster.
+/// How long a takeover waits for the old cluster to answer. It is longer than the lease of a running cluster.
 const CHALLENGE_TIME: Duration = Duration::from_secs(6);
-/// For each of the four steps. All of them end within the minute that a command waits.
+/// Time limit for each of the four steps of a takeover. All of them end within the minute that a command waits.
 const STEP_TIMEOUT: Duration = Duration::from_secs(13);
 const COMPARE_TIMEOUT: Duration = Duration::from_secs(4);
 const ACCEPT: &str = "quorate cluster release --accept-data-loss";
@@ -45,7 +45,7 @@ pub enum Consent {
     DataLoss,
 }
 
-/// Other errors are those of a store.
+/// A reason not to take over a store. Errors of the store itself have other types.
 #[derive(Debug, thiserror::Error)]
 enum Objection {
     #[error(
@@ -74,13 +74,12 @@ enum Objection {
     Rival,
 }
 
-/// The takeover of one store.
 struct Attempt<'a> {
     stores: &'a Stores,
     takeover: &'a Takeover,
     url: String,
     role: Role,
-    /// `None` if it is left out.
+    /// The opened store, or `None` if it is left out.
     store: Option<Store>,
     chain: Chain,
     has_answered: bool,
@@ -119,7 +118,7 @@ impl Stores {
         Ok(changes)
     }
 
-    /// Also reads the stores that a chain names, and adds them to the history.
+    /// Reads all stores of the history, including those that a chain names, which it adds to the history.
     async fn read_all<'a>(
         &'a self,
         takeover: &'a Takeover,
@@ -371,7 +370,7 @@ impl<'a> Attempt<'a> {
         Ok(silence.filter(|_| !is_named))
     }
 
-    /// After another cluster has created a link.
+    /// Returns the objection to the takeover after another cluster has created a link.
     fn objection(&self) -> Objection {
         match self.chain.links.last() {
             Some(Link::Answer { cluster } | Link::Acted { cluster }) => Objection::Runs(cluster.clone()),
@@ -405,7 +404,7 @@ impl<'a> Attempt<'a> {
         first.and(mark.map(drop))
     }
 
-    /// After its waiver, an emptied `backup.url` counts again with a new mark.
+    /// Returns the changes to the history of stores. After its waiver, an emptied `backup.url` counts again with a new mark.
     fn changes(&self, history: &History) -> Vec<StoreChange> {
         let url = || self.url.clone();
         let is_used =

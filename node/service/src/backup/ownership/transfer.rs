@@ -16,7 +16,7 @@ use crate::announce::{CallStores as _, objects};
 use crate::standing::Standing;
 
 const CONCURRENT_COPIES: usize = 32;
-/// One request starts no more copies after this time.
+/// The time after which one request starts no more copies.
 const PART_TIME: Duration = Duration::from_secs(5);
 
 fn refusal(why: &str) -> Refusal {
@@ -38,7 +38,7 @@ impl Stores {
         Ok(part)
     }
 
-    /// Returns the destination.
+    /// Checks that the announcements can move away from this store, and returns the destination.
     async fn check_move(&self, from: &str) -> Result<String, Refusal> {
         let history = self.refresh();
         let to = self.own_url().ok_or_else(|| refusal("this node has no backup.url"))?;

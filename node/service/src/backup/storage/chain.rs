@@ -58,7 +58,7 @@ impl Storage {
         Ok(whole)
     }
 
-    /// Since when the store has a base of each group that has reported its progress. `None` if one has none.
+    /// Returns since when the store has a base of each group that has reported its progress. `None` if one has none.
     pub async fn restorable_since(&self) -> Result<Option<Timestamp>, StorageError> {
         let (progress, mut since) = (self.progress().await?, None);
         let groups = std::iter::once(GroupId::Catalog).chain((0..u16::MAX).map(GroupId::Shard));

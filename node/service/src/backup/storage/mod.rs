@@ -51,9 +51,7 @@ pub struct Base {
     pub at: Timestamp,
     /// The node that wrote it.
     pub node: u64,
-    /// Number of parts.
     pub parts: u32,
-    /// The feature level of the cluster.
     pub feature_level: u32,
     /// The number of shards with which the cluster was created. The homes of request ids depend on it.
     pub initial_shards: u16,
@@ -71,13 +69,13 @@ pub struct Segment {
 pub struct NodeProgress {
     pub node: u64,
     pub groups: Vec<GroupProgress>,
-    /// Its `public_url`. A restored cluster asks there whether this one still runs. Release 0.4.0 does not store it.
+    /// The node's `public_url`. A restored cluster asks there whether this one still runs. Release 0.4.0 does not store it.
     pub address: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupProgress {
-    /// `catalog` or `shard-0`.
+    /// The group's folder, such as `catalog` or `shard-0`.
     pub group: String,
     /// The last stored log entry.
     pub index: u64,
@@ -87,7 +85,7 @@ pub struct GroupProgress {
     /// The group can be restored as of any time since then.
     #[serde(with = "rfc3339")]
     pub since: Timestamp,
-    /// As of the last stored entry. Backups of release 896ce22 have no numbers.
+    /// The number of open runs as of the last stored entry. Backups of release 896ce22 have no numbers.
     pub open_runs: Option<u64>,
     /// Size of all runs and files, open or not.
     pub stored_bytes: Option<u64>,
@@ -102,11 +100,11 @@ struct Signed {
     checksum: String,
 }
 
-/// Whose readable files count.
+/// The keys whose readable files are accepted.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Keys {
     Own,
-    /// Also those whose checksum this node cannot check. They may stop a release, but nothing is restored from them.
+    /// Also accept files whose checksum this node cannot check. They may stop a release, but nothing is restored from them.
     Any,
 }
 
@@ -116,9 +114,9 @@ pub struct Storage {
     store: Arc<dyn ObjectStore>,
     seal: Arc<Seal>,
     cluster: String,
-    /// See [`Self::with_url`].
+    /// The store's URL, set by [`Self::with_url`].
     url: Option<String>,
-    /// See [`Self::with_opener`].
+    /// Opens the other stores of the cluster's history. Set by [`Self::with_opener`].
     opener: Option<OpenStore>,
 }
 
@@ -158,13 +156,13 @@ impl Storage {
         Self { store, seal, cluster, url: None, opener: None }
     }
 
-    /// For a restore or a recovery. The new cluster looks there again before its release.
+    /// Sets the store's URL for a restore or a recovery. The new cluster looks there again before its release.
     #[must_use]
     pub fn with_url(self, url: &str) -> Self {
         Self { url: Some(url.to_owned()), ..self }
     }
 
-    /// For a restore or a recovery, which also reads the other stores of the cluster's history.
+    /// Lets a restore or a recovery open the other stores of the cluster's history.
     #[must_use]
     pub fn with_opener(self, opener: OpenStore) -> Self {
         Self { opener: Some(opener), ..self }
@@ -182,12 +180,12 @@ impl Storage {
         Arc::clone(&self.store)
     }
 
-    /// Another backup in the same store.
+    /// Returns another cluster's backup in the same store.
     pub(super) fn of_cluster(&self, cluster: &str) -> Self {
         Self { cluster: cluster.to_owned(), ..self.clone() }
     }
 
-    /// Another backup with the same keys.
+    /// Returns a related cluster's backup in another store, with the same keys.
     pub(super) fn relative(&self, store: &Arc<dyn ObjectStore>, url: &str, cluster: &str) -> Self {
         Self { store: Arc::clone(store), url: Some(url.to_owned()), cluster: cluster.to_owned(), ..self.clone() }
     }
@@ -324,7 +322,7 @@ impl Storage {
         self.progress_until(Timestamp(i64::MAX), Keys::Own).await
     }
 
-    /// For a restored cluster that looks for the old one. It can have another key, as after a leak.
+    /// Reads the progress whatever its key, for a restored cluster that looks for the old one. The key can differ, as after a leak.
     pub(super) async fn progress_with_any_key(&self) -> Result<Vec<GroupProgress>, StorageError> {
         self.progress_until(Timestamp(i64::MAX), Keys::Any).await
     }
@@ -405,7 +403,7 @@ impl Storage {
     }
 }
 
-/// Times in readable files.
+/// The RFC 3339 form of times in the backup's readable files.
 mod rfc3339 {
     use serde::de::Error as _;
 

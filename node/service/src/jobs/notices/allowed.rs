@@ -11,7 +11,7 @@ use quorate_statemachine::shard::Definitions;
 use quorate_statemachine::shard::actions::view::of_runs;
 use quorate_statemachine::store::Fatal;
 
-/// Larger actions are only counted, since one message can have 50 approvals.
+/// Maximum size of the actions that are read. Larger ones are only counted, since one message can have 50 approvals.
 const READ_BYTES_MAX: u64 = 256 << 10;
 const TEXT_BYTES_MAX: usize = 4000;
 const SUMMARY_CHARS_MAX: usize = 200;

@@ -28,15 +28,15 @@ use quorate_statemachine::store::Fatal;
 use super::{allowed, answers};
 use crate::api::Names;
 
-/// Further items of a message are only counted.
+/// Maximum number of items in a message. Further ones are only counted.
 const ITEMS_MAX: usize = 50;
 const FACTS_MAX: usize = 8;
-/// Of earlier steps. Further notes are only counted.
+/// Maximum number of notes from earlier steps. Further ones are only counted.
 const NOTES_MAX: usize = 8;
-/// In characters.
+/// Maximum length of a text in a message, in characters.
 const TEXT_MAX: usize = 300;
 const SUBJECT_MAX: usize = 250;
-/// Of the run and of its requester, so that a subject has room for both.
+/// Maximum length of the names of the run and of its requester, so that a subject has room for both.
 const NAME_MAX: usize = 70;
 
 #[derive(Template)]
@@ -55,7 +55,7 @@ struct Html<'a> {
     public_url: &'a str,
 }
 
-/// `None` if nothing of it is open any more.
+/// Builds the message for these notices, or returns `None` if none of their work is still open.
 pub(super) fn write_letter(
     state: &GroupState,
     definitions: &Definitions,
@@ -103,7 +103,7 @@ pub(super) fn write_letter(
     Ok(Some(Letter { subject, text, html, items, more }))
 }
 
-/// For a former assignee, who can no longer decide.
+/// Rewrites an item for a former assignee, who can no longer decide.
 fn reassigned(item: Item) -> Item {
     // Without the verb.
     let case = item.title.split_once(": ").map_or(item.title.as_str(), |(_, case)| case);
@@ -126,7 +126,7 @@ fn subject(items: &[Item], more: usize, is_reminder: bool) -> String {
     cut(&subject, SUBJECT_MAX)
 }
 
-/// `None` if the work of the notice is done.
+/// Builds the message item for a notice, or returns `None` if its work is done.
 fn item(
     state: &GroupState,
     definitions: &Definitions,
@@ -200,7 +200,7 @@ fn verb(step: &Step, is_for_person: bool, is_escalated: bool) -> &'static str {
     }
 }
 
-/// Such as `Expense claim “Trip to Riga” from Mira Lee (mira@example.com)`.
+/// Names a run, such as `Expense claim “Trip to Riga” from Mira Lee (mira@example.com)`.
 fn case(process: &Process, titles: &Titles, view: &RunView, names: &Names) -> String {
     let name = quorate_statemachine::shard::subject::subject(process, &view.data.inputs);
     // The name of a held call repeats its headline, with the values from before a correction.
@@ -273,7 +273,7 @@ fn consequences(process: &Process, titles: &Titles, step: StepIndex) -> Vec<Stri
     vec![line("", "completed")]
 }
 
-/// For a step whose lease ends again and again (LEASE-REPEATED).
+/// Returns advice for a step whose lease ends again and again (LEASE-REPEATED).
 fn repair(Notification { run, step, .. }: &Notification) -> Vec<String> {
     vec![
         "Agents claimed this step several times, and each lease ended without a result. It may crash them.".to_owned(),

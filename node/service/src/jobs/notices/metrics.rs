@@ -9,7 +9,7 @@ use quorate_statemachine::store::{Fatal, Read};
 
 use super::plan::QUIET_TIME;
 
-/// Clones share their values.
+/// The metrics of notices. Clones share their values.
 #[derive(Clone, Debug, Default)]
 pub struct NoticeMetrics {
     pub(super) sent: Counter,
@@ -35,7 +35,7 @@ impl Collector for NoticeMetrics {
     }
 }
 
-/// Since when the oldest unsent message of a shard has been due. A notice counts after the quiet time, even without a planned message.
+/// Returns since when a shard's oldest unsent message has been due. A notice counts after the quiet time, even with no planned message.
 pub fn unsent_since(shard: &dyn Read) -> Result<Option<Timestamp>, Fatal> {
     let planned =
         read::last_messages(shard)?.into_values().filter(|message| !message.is_sent).map(|message| message.at);

@@ -47,7 +47,7 @@ use plan::{Audience, Changes, plan};
 use sending::Outcome;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// For a receiver that does not accept a message, and for the mail server.
+/// The back-off for a receiver that does not accept a message, and for the mail server.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), RETRY_MAX);
 const RETRY_MAX: Duration = Duration::from_mins(5);
 /// Maximum number of notices that wait for their receivers in a shard. Beyond it, the oldest are only written to the log: they are in
@@ -77,13 +77,13 @@ pub struct Notices<'a> {
     /// Notices that not all of their receivers know.
     waiting: BTreeMap<u64, Notification>,
     next_unread: u64,
-    /// `None` until it was read.
+    /// The last message to each receiver, or `None` until that was read.
     last_messages: Option<BTreeMap<NoticeReceiver, LastMessage>>,
     /// Receivers whose messages were sent, which is not stored yet.
     sent: BTreeSet<NoticeReceiver>,
-    /// When to try again.
+    /// The next retry and the back-off of each receiver.
     retries: BTreeMap<NoticeReceiver, (Instant, Backoff)>,
-    /// The same for the mail server as a whole.
+    /// The next retry and the back-off for the mail server as a whole.
     mail_retry: (Instant, Backoff),
     /// The attempts that are running. Dropping them closes their connections.
     attempts: FuturesUnordered<AbortOnDropHandle<(NoticeReceiver, LastMessage, Outcome)>>,

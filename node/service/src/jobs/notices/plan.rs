@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::shard::{LastMessage, NoticeReceiver};
 
-/// After a message, the next one to the same receiver comes at least this much later, with all that happened meanwhile.
+/// The minimum time between two messages to one receiver. The second has all that happened meanwhile.
 pub const QUIET_TIME: Span = Span(5 * 60_000);
 
 /// Waiting notices with the same receivers.

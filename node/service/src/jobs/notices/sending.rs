@@ -23,18 +23,17 @@ use crate::api::Names;
 
 /// How many e-mails, and how many messages to channels, are started before their outcomes are stored.
 const MESSAGES_MAX: usize = 50;
-/// Connections to the mail server. Channels do not count: each has at most one attempt at a time.
+/// Maximum number of connections to the mail server. Channels do not count: each has at most one attempt at a time.
 pub(super) const CONCURRENT_MAX: usize = MAIL_CONNECTIONS_MAX;
 /// An address that the mail server refuses is given up after this time. It may be a mistake in the settings.
 const GIVE_UP_AFTER: Span = Span(3_600_000);
 
-/// The outcome of one message.
 pub(super) type Outcome = Result<Sent, DeliveryError>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Sent {
     Accepted,
-    /// All of its work was done meanwhile.
+    /// The message was not sent, because all its work was done meanwhile.
     Needless,
 }
 
@@ -194,7 +193,7 @@ impl Notices<'_> {
         }
     }
 
-    /// For the log, which must not have the secret in its URL.
+    /// Names a chat channel for the log, without the secret in its URL.
     fn describe_channel(&self, NoticeReceiver { org, address }: &NoticeReceiver) -> String {
         let organizations = self.context.organizations.get();
         let mut groups = organizations.get(org).into_iter().flat_map(|organization| &organization.members);
@@ -203,7 +202,7 @@ impl Notices<'_> {
     }
 }
 
-/// The same for each attempt, so that receivers can ignore duplicates. Contains the time, since a restored shard can use a sequence
+/// Returns an id that each attempt shares, so that receivers can ignore duplicates. It has the time: a restored shard can use a sequence
 /// number again.
 fn message_id(shard: u16, NoticeReceiver { org, address }: &NoticeReceiver, message: LastMessage) -> String {
     let receiver = hex(&Sha256::digest(format!("{org}\n{address}"))[..8]);

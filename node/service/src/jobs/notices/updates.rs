@@ -25,9 +25,9 @@ use crate::api::Names;
 /// The kinds of notices to the owners of a process. They name no run.
 pub(crate) const WEAKER_RULES: &str = "weaker_rules";
 pub(crate) const DRAFT_SUGGESTED: &str = "draft_suggested";
-/// Further updates of a message are only counted.
+/// Maximum number of updates in a message. Further ones are only counted.
 const UPDATES_MAX: usize = 50;
-/// In characters.
+/// Maximum length of a text in an update, in characters.
 const TEXT_MAX: usize = 300;
 const SUBJECT_MAX: usize = 150;
 
@@ -107,7 +107,7 @@ pub(super) fn add_to(
     Ok(Some(letter))
 }
 
-/// `None` if the run was deleted, or the problem is solved.
+/// Builds the message item for an update, or returns `None` if the run was deleted or the problem is solved.
 fn item(
     state: &GroupState,
     definitions: &Definitions,
@@ -210,7 +210,7 @@ struct CallNews {
     page: &'static str,
 }
 
-/// `None` if no call waits any more. It names no argument, since those can be secret.
+/// Describes a step's waiting calls, or returns `None` if none waits any more. It names no argument, since those can be secret.
 fn about_calls(
     state: &GroupState,
     definitions: &Definitions,

@@ -4,7 +4,7 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::counter::Counter;
 
-/// Clones share their values.
+/// The metrics of the outbox. Clones share their values.
 #[derive(Clone, Debug, Default)]
 pub struct OutboxMetrics {
     pub(super) sent: Counter,

@@ -56,7 +56,6 @@ struct Notifications<'a> {
 }
 
 impl Queue for Notifications<'_> {
-    /// With its id.
     type Message = (String, Notification);
 
     fn refresh(&mut self, _: &GroupState) -> Result<bool, Fatal> {

@@ -11,7 +11,7 @@ use quorate_statemachine::store::{Fatal, Read};
 const SINGLE_NODE: u64 = 1;
 
 pub struct Agreement {
-    /// The rules that count.
+    /// The retention rules in force.
     pub rules: Rules,
     /// The nodes that have the same rules.
     camps: Vec<Vec<u64>>,
@@ -95,7 +95,7 @@ fn extend_defaults(catalog: &dyn Read, rules: &mut Rules, problems: &mut BTreeSe
     Ok(())
 }
 
-/// `None` is for ever.
+/// Returns the longer of two retention times, where `None` means forever.
 fn longer(one: Option<Span>, other: Option<Span>) -> Option<Span> {
     Some(one?.max(other?))
 }

@@ -5,7 +5,7 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 
-/// Clones share their values.
+/// The metrics of retention. Clones share their values.
 #[derive(Clone, Debug, Default)]
 pub struct RetentionMetrics {
     pub(super) deleted: Counter,

@@ -54,7 +54,7 @@ pub struct Retention {
     /// The number of this node, and the rules in its settings.
     pub node: u64,
     pub rules: Rules,
-    /// `None`: runs are deleted without storing their records.
+    /// The archive of run records. With `None`, runs are deleted without storing their records.
     pub archive: Option<Arc<dyn RecordArchive>>,
     pub shares_store: SharesStore,
     pub metrics: RetentionMetrics,

@@ -14,7 +14,7 @@ use quorate_statemachine::store::{Fatal, Read};
 use super::Agreement;
 use super::watch::{CONFIRM_INTERVAL, clocks_ahead};
 
-/// Nothing is deleted by a time that is further ahead of the confirmed one. So a jump deletes nothing, even before it is noticed.
+/// How far ahead of the confirmed time a deletion may be. So a clock jump deletes nothing, even before it is noticed.
 const UNCONFIRMED_MAX: Span = Span(2 * CONFIRM_INTERVAL.0);
 
 /// Whether something may be deleted because it is old at the time `at`.
@@ -24,7 +24,7 @@ pub(super) fn allows(row: &DeletionRow, clock: &Clock, at: Timestamp) -> bool {
     row.pause.is_none() && is_confirmed
 }
 
-/// The same by the present catalog. `false` if it does not answer.
+/// Whether the current catalog allows deleting at this time. `false` if it does not answer.
 pub async fn may_delete(groups: &dyn Groups, clock: &Clock, at: Timestamp) -> bool {
     let Ok(catalog) = groups.state(GroupId::Catalog).await else { return false };
     read::deletion(&catalog).is_ok_and(|row| allows(&row, clock, at))
@@ -50,7 +50,7 @@ pub fn explain(catalog: &dyn Read) -> Result<Option<String>, Fatal> {
     Ok(Some(format!("Deletion is paused {why}, and then run: quorate retention resume")))
 }
 
-/// The same without the operator and the reason, which can name people and legal cases.
+/// Explains why deletion is paused, without the operator and the reason, which can name people and legal cases.
 fn explain_in_public(catalog: &dyn Read) -> Result<Option<String>, Fatal> {
     let Some(Pause::Operator { at, .. }) = read::deletion(catalog)?.pause else { return explain(catalog) };
     Ok(Some(format!("Deletion is paused by an operator since {at}. For the reason, run: quorate cluster status")))
@@ -61,7 +61,7 @@ pub fn problems(groups: &RaftGroups, clock: &Clock) -> Vec<String> {
     find_problems(groups, clock, explain)
 }
 
-/// The same for callers without a token.
+/// Returns the problems of retention in words that callers without a token may see.
 pub fn public_problems(groups: &RaftGroups, clock: &Clock) -> Vec<String> {
     find_problems(groups, clock, explain_in_public)
 }

@@ -10,7 +10,7 @@ use crate::organization::{Organization, RetentionConfig};
 
 /// Keeps runs for ever, also if there is a shorter time for all organizations.
 const FOREVER: &str = "forever";
-/// A client must be able to repeat a call with the same request id.
+/// The shortest retention time. A client must be able to repeat a call with the same request id.
 const DAYS_MIN: u64 = 1;
 const DAY_MS: u64 = 24 * 3_600_000;
 
@@ -46,7 +46,6 @@ fn parse(text: &str) -> Result<Option<Span>, String> {
     }
 }
 
-/// Checks a time in the settings.
 pub fn validate(text: &str, path: String, errors: &mut Errors) {
     if let Err(error) = parse(text) {
         errors.add(path, error);

@@ -10,7 +10,7 @@ use super::timetable::State;
 
 type Label = [(&'static str, &'static str); 1];
 
-/// Clones share their values.
+/// The metrics of schedules. Clones share their values.
 #[derive(Clone, Debug)]
 pub struct ScheduleMetrics {
     schedules: Family<Label, Gauge>,

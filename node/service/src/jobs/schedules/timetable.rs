@@ -18,7 +18,7 @@ pub(crate) enum State {
 }
 
 impl State {
-    /// In the order of the variants.
+    /// The names of the states, in the order of the variants.
     pub(super) const NAMES: [&'static str; 4] = ["active", "paused", "late", "refused"];
 
     pub(crate) fn name(self) -> &'static str {

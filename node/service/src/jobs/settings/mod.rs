@@ -32,7 +32,7 @@ pub const UPLOAD_STORE: &str = "upload_store";
 /// What must be equal on all nodes, as this node uses it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ComparedSettings {
-    /// By name of the setting. A name that only one of two nodes has is not compared.
+    /// The digest of each setting, by name. A name that only one of two nodes has is not compared.
     pub digests: BTreeMap<String, [u8; 32]>,
     /// The URLs of the stores that all nodes must share, by [`BACKUP`], [`ARCHIVE`] or [`UPLOAD_STORE`].
     pub stores: BTreeMap<String, String>,
@@ -55,7 +55,7 @@ pub struct SettingsWatch {
 struct State {
     /// The last id of each store, or why there was none yet. `None` until all were tried.
     stores: Option<BTreeMap<String, Result<String, String>>>,
-    /// According to the catalog.
+    /// The settings that differ between nodes, according to the catalog.
     differences: Differences,
 }
 
@@ -107,7 +107,7 @@ impl SettingsWatch {
         Self { groups, own, build, open_store, unequal_hellos, state: Mutex::default() }
     }
 
-    /// In words for operators.
+    /// Describes the settings that differ between nodes, for operators.
     pub fn problems(&self) -> Vec<String> {
         let unequal = self.differences().into_iter().map(|(name, nodes)| {
             let advice = match name.as_str() {
@@ -173,7 +173,7 @@ impl SettingsWatch {
         Some(SettingsReport { build: self.build.clone(), digests: self.own.get().digests.clone(), stores })
     }
 
-    /// Those of the other members, according to the replica on this node.
+    /// Returns the settings reports of the other members, from this node's replica of the catalog.
     fn other_reports(&self) -> Result<BTreeMap<u64, SettingsReport>, Fatal> {
         let catalog = self.groups.local_state(GroupId::Catalog).map_err(|unavailable| Fatal(unavailable.0))?;
         let mut reports = BTreeMap::new();

@@ -84,7 +84,7 @@ pub(in crate::commands::drill) async fn run_script(
     finish(nodes, recorder, outcome, stop).await
 }
 
-/// Both ends of a broken link report it, and stay ready.
+/// Whether the cluster relays around a broken link. Both ends report the link, and stay ready.
 fn is_relaying(status: &ClusterStatus) -> bool {
     is_healthy(status) && status.nodes.iter().filter(|node| node.reason.is_some()).count() >= 2
 }

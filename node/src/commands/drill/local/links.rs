@@ -27,7 +27,6 @@ pub(super) fn cut_file(folder: &Path, one: usize, other: usize) -> PathBuf {
     folder.join(format!("cut-{}-{}", one.min(other), one.max(other)))
 }
 
-/// The network of one node.
 pub(super) struct BreakableNetwork {
     network: Arc<dyn Network>,
     /// The addresses of the peers without a link.

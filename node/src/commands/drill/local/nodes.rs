@@ -16,7 +16,7 @@ use tokio::net::{TcpSocket, UnixStream};
 use super::child::DrillChild;
 
 pub(super) const COUNT: usize = 3;
-/// Lines of the log that are shown after a crash.
+/// Maximum number of lines of the log that are shown after a crash.
 const LOG_LINES_MAX: usize = 5;
 
 #[derive(Clone, Copy)]
@@ -50,7 +50,7 @@ pub(in crate::commands::drill) struct Nodes {
 }
 
 impl Nodes {
-    /// Starts no node yet.
+    /// Reserves the ports of the nodes, without starting any.
     pub(super) fn new() -> anyhow::Result<Self> {
         let mut reserved = Vec::new();
         let mut port = || reserve_port(&mut reserved).context("cannot get a free port on 127.0.0.1");

@@ -69,7 +69,7 @@ impl Proxy {
     }
 }
 
-/// Returns the session cookie.
+/// Signs in as the operator, and returns the session cookie.
 async fn sign_in(http: &reqwest::Client, node: Addresses) -> anyhow::Result<HeaderValue> {
     let request = http
         .post(format!("http://{}/sign-in", node.public))

@@ -18,7 +18,7 @@ pub(crate) fn was_passed_over(facts: Facts<'_>, row: &ActionRow) -> bool {
     making.current.as_ref().or(making.history.last()).zip(fixed).is_some_and(|(made, fixed)| made.order > fixed.order)
 }
 
-/// For the question of an expired approval: another tier that the caller has ever renewed.
+/// Finds another tier that the caller has ever renewed, if the question is about an expired approval.
 pub(crate) fn renewed_tier(
     facts: Facts<'_>,
     rules: &RunRules,

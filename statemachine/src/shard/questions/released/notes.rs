@@ -136,7 +136,7 @@ fn breach_text(name: &str, breach: &Breach) -> String {
     }
 }
 
-/// Such as `45.00 EUR` for 4500 cents. `counted` is the currency of the counter, and empty if it adds all currencies.
+/// Formats an amount, such as `45.00 EUR` for 4500 cents. `counted` is the counter's currency, or empty if it adds all currencies.
 fn amount_text(amount: Amount, counted: &str, show: Option<&Show>) -> String {
     let plain = amount.to_number().canonical();
     let Some(show) = show else { return format!("{plain} {counted}").trim_end().to_owned() };

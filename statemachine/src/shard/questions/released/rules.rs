@@ -4,7 +4,7 @@ use quorate_proto::question::{Answer, QuestionKind};
 
 use crate::shard::questions::table::Check;
 
-/// `None` if the answer is not possible. `waits_for_owner`: a person has got a note about a restore for this step.
+/// Returns the checks for an answer, or `None` if it is not possible. `waits_for_owner`: a person got a restore note for this step.
 pub(crate) fn checks(
     question: &[QuestionKind],
     answer: Answer,

@@ -94,7 +94,7 @@ pub(crate) fn question(facts: Facts<'_>, step: StepIndex, note: &str) -> Result<
     Ok(question)
 }
 
-/// Before a person returns the step. Only limits and announcements record her.
+/// Records the waivers before a person returns the step. Only limits and announcements record her.
 pub(crate) fn grant(change: &mut Change, waivers: &[Waiver], person: &str) -> Result<(), Fatal> {
     let is_recorded = |waiver: &&Waiver| matches!(waiver, Waiver::Limit { .. } | Waiver::Announcement { .. });
     let subjects: Vec<_> = waivers.iter().filter(is_recorded).filter_map(subject).collect();
@@ -106,7 +106,7 @@ pub(crate) fn grant(change: &mut Change, waivers: &[Waiver], person: &str) -> Re
     Ok(())
 }
 
-/// Before a skip. Otherwise its return would answer the open subjects with yes, also for the later actions.
+/// Withdraws the open subjects before a skip. Otherwise its return would answer them with yes, also for the later actions.
 pub(crate) fn withdraw(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
     if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
         let mut plan = Plan::of(Facts::of(change))?;
