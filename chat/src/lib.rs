@@ -3,7 +3,7 @@
 //! Servers and models differ and change, so their refusals decide what a request has, not their names. A client builds its
 //! request from a [`Dialect`], and notes the [`Feature`]s that it has used. For example, it sends `max_tokens`, and the server
 //! answers that `max_tokens` is not supported. The next dialect lacks that feature, so the client sends
-//! `max_completion_tokens`. Each refusal removes a feature, so the tries end. [`Learned`] keeps the result for later requests.
+//! `max_completion_tokens`. Each refusal removes a feature, so the tries end. [`LearnedDialect`] keeps the result for later requests.
 
 use std::sync::atomic::{AtomicU16, Ordering};
 
@@ -87,9 +87,9 @@ impl Dialect {
 
 /// The dialect with which requests to a server start.
 #[derive(Default)]
-pub struct Learned(AtomicU16);
+pub struct LearnedDialect(AtomicU16);
 
-impl Learned {
+impl LearnedDialect {
     pub fn get(&self) -> Dialect {
         Dialect(self.0.load(Ordering::Relaxed))
     }

@@ -80,7 +80,7 @@ pub struct OldStep {
     pub files: Vec<EarlierFile>,
 }
 
-pub struct Tried {
+pub struct TrialResult {
     /// The accepted arguments of `submit` as JSON, or the note of the escalation.
     pub result: Result<String, String>,
     pub input_tokens: u64,
@@ -112,7 +112,7 @@ impl Tester {
     }
 
     /// Fails if the cause is not in the case, such as a model that is down.
-    pub async fn run(&self, old: &OldStep, replay: &dyn Replay) -> anyhow::Result<Tried> {
+    pub async fn run(&self, old: &OldStep, replay: &dyn Replay) -> anyhow::Result<TrialResult> {
         let claim: Claim = serde_json::from_str(&old.claim).context("the claim of the case is invalid")?;
         let (run_id, step_id, process) = (old.run.clone(), old.step.clone(), old.process.clone());
         let mut task =
@@ -132,7 +132,7 @@ impl Tester {
         drop(executor);
         children.wait().await;
         folder.remove().await;
-        Ok(Tried { result: result?, input_tokens, output_tokens })
+        Ok(TrialResult { result: result?, input_tokens, output_tokens })
     }
 
     async fn settle(

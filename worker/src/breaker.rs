@@ -42,7 +42,7 @@ pub enum Fault {
 
 /// Which steps are worth a claim. A probe says most if it is unlike the steps that have failed.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Novelty {
+pub enum ProbePreference {
     NewKind,
     NewStep,
     Any,
@@ -53,7 +53,7 @@ type Scope = Option<String>;
 
 pub struct Breaker {
     slots: usize,
-    streaks: BTreeMap<Scope, Streak>,
+    streaks: BTreeMap<Scope, FailureStreak>,
     /// Steps that failed before another of their kind succeeded.
     suspects: BTreeSet<StepKey>,
     /// The number of suspects of each kind that have failed since its last success.
@@ -61,7 +61,7 @@ pub struct Breaker {
 }
 
 /// The failures since the last success.
-struct Streak {
+struct FailureStreak {
     first: Instant,
     last: Instant,
     steps: BTreeSet<StepKey>,
@@ -82,7 +82,7 @@ impl Pause {
     }
 }
 
-impl Streak {
+impl FailureStreak {
     fn schedule_probe(&mut self, now: Instant) {
         if let Some(pause) = &mut self.pause {
             pause.probe_at = now + ((now - self.first) / 8).clamp(SHORTEST_PROBE_INTERVAL, pause.longest_interval);
@@ -117,20 +117,24 @@ impl Breaker {
     }
 
     /// What to look for, best first. `None` if nothing may be claimed.
-    pub fn choices(&self, now: Instant) -> Option<&'static [Novelty]> {
+    pub fn choices(&self, now: Instant) -> Option<&'static [ProbePreference]> {
         match self.pause(&None) {
-            Some(pause) => pause.is_due(now).then_some(&[Novelty::NewKind, Novelty::NewStep, Novelty::Any]),
-            None if self.pauses().any(|pause| pause.is_due(now)) => Some(&[Novelty::NewStep, Novelty::Any]),
-            None => Some(&[Novelty::Any]),
+            Some(pause) => {
+                pause.is_due(now).then_some(&[ProbePreference::NewKind, ProbePreference::NewStep, ProbePreference::Any])
+            }
+            None if self.pauses().any(|pause| pause.is_due(now)) => {
+                Some(&[ProbePreference::NewStep, ProbePreference::Any])
+            }
+            None => Some(&[ProbePreference::Any]),
         }
     }
 
-    pub fn admits(&self, step: &StepKey, novelty: Novelty, now: Instant) -> bool {
+    pub fn admits(&self, step: &StepKey, novelty: ProbePreference, now: Instant) -> bool {
         let of_kind = self.streaks.get(&Some(step.kind.clone()));
         let is_novel = match novelty {
-            Novelty::NewKind => of_kind.is_none(),
-            Novelty::NewStep => of_kind.is_none_or(|streak| !streak.steps.contains(step)),
-            Novelty::Any => true,
+            ProbePreference::NewKind => of_kind.is_none(),
+            ProbePreference::NewStep => of_kind.is_none_or(|streak| !streak.steps.contains(step)),
+            ProbePreference::Any => true,
         };
         is_novel && scopes(step).iter().all(|scope| self.pause(scope).is_none_or(|pause| pause.is_due(now)))
     }
@@ -187,7 +191,7 @@ impl Breaker {
         let counts_for_worker = fault == Fault::Broken || self.pause(&kind).is_none() || self.pause(&worker).is_some();
         for scope in counts_for_worker.then_some(worker).into_iter().chain([kind]) {
             let is_worker = scope.is_none();
-            let new = Streak { first: now, last: now, steps: BTreeSet::new(), crashes: 0, pause: None };
+            let new = FailureStreak { first: now, last: now, steps: BTreeSet::new(), crashes: 0, pause: None };
             let streak = self.streaks.entry(scope).or_insert(new);
             streak.last = now;
             let is_new = streak.steps.len() < STEPS_MAX && streak.steps.insert(step.clone());
@@ -221,7 +225,7 @@ impl Breaker {
 
     /// Forgets old failures, and ends a pause for which no step is left to probe with.
     pub fn forget_old_failures(&mut self, now: Instant) {
-        let is_probing = |streak: &Streak| streak.pause.as_ref().is_some_and(|pause| pause.probe.is_some());
+        let is_probing = |streak: &FailureStreak| streak.pause.as_ref().is_some_and(|pause| pause.probe.is_some());
         self.streaks.retain(|_, streak| now - streak.last < FORGOTTEN_AFTER || is_probing(streak));
     }
 }

@@ -14,7 +14,7 @@ use crate::answer::{Answer, Failure, File};
 use crate::exact;
 use crate::lease::{Lease, SLOW_CALL_TIMEOUT};
 use crate::log::log;
-use crate::rate::Turn;
+use crate::rate::StartPermit;
 use crate::server::{CallError, request_id};
 use crate::task::{Claim, ReadyStep, Task, Usage};
 use crate::tools::Journal;
@@ -27,7 +27,7 @@ const REPORTED_FILES: usize = 1000;
 /// The step that a submission has taken, or else the one that it has made ready.
 pub struct NextStep {
     pub ready: ReadyStep,
-    pub taken: Option<(Box<Claim>, Turn)>,
+    pub taken: Option<(Box<Claim>, StartPermit)>,
     /// When the submission was first sent. A repeated call gets the original answer, which can be that old.
     pub submitted_at: Instant,
 }

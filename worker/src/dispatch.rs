@@ -20,10 +20,10 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use crate::breaker::Novelty;
+use crate::breaker::ProbePreference;
 use crate::delivery::NextStep;
 use crate::log::log;
-use crate::rate::Turn;
+use crate::rate::StartPermit;
 use crate::server::{CALL_TIMEOUT, CallError};
 use crate::step::{self, Report};
 use crate::task::{Claim, ReadyStep};
@@ -90,7 +90,7 @@ fn work_lists(processes: &[String]) -> Vec<Vec<String>> {
     [own, vec![WORK.to_owned()]].into_iter().filter(|uris| !uris.is_empty()).collect()
 }
 
-struct Running {
+struct RunningStep {
     ready: ReadyStep,
     /// How many steps in a row its slot has claimed from answers of `submit`. 0 for a listed step.
     followed: usize,
@@ -101,7 +101,7 @@ struct Dispatcher {
     tasks: JoinSet<Result<Report, CallError>>,
     /// The running give-backs of steps that were taken, and that the worker no longer wants.
     give_backs: JoinSet<()>,
-    running: HashMap<Id, Running>,
+    running: HashMap<Id, RunningStep>,
     candidates: Vec<ReadyStep>,
     listed_at: Instant,
     /// Process, version and id of the steps that this worker cannot do.
@@ -111,7 +111,7 @@ struct Dispatcher {
     /// With `--once`, the run and id of the steps that have to wait.
     postponed: HashSet<(String, String)>,
     /// The start permit that the dispatcher has waited for.
-    turn: Option<Turn>,
+    turn: Option<StartPermit>,
     stop: CancellationToken,
 }
 
@@ -177,17 +177,17 @@ impl Dispatcher {
         }
     }
 
-    fn start(&mut self, (ready, taken): (ReadyStep, Option<Box<Claim>>), turn: Turn, followed: usize) {
+    fn start(&mut self, (ready, taken): (ReadyStep, Option<Box<Claim>>), turn: StartPermit, followed: usize) {
         self.worker.health.started(&ready);
         let task = self.tasks.spawn(step::run(self.worker.clone(), (ready.clone(), taken), turn, self.stop.clone()));
-        self.running.insert(task.id(), Running { ready, followed });
+        self.running.insert(task.id(), RunningStep { ready, followed });
     }
 
     /// Starts the step in the slot that has just become free, or leaves it to `get_work`.
     fn follow(&mut self, NextStep { ready, taken, submitted_at }: NextStep, followed: usize) {
         if let Some((claim, turn)) = taken {
             self.candidates.retain(|candidate| *candidate != ready);
-            if self.worker.health.choices().is_some() && self.wants(&ready, Novelty::Any) {
+            if self.worker.health.choices().is_some() && self.wants(&ready, ProbePreference::Any) {
                 self.start((ready, Some(claim)), turn, 0);
             } else {
                 self.give_back(ready, &claim);
@@ -195,8 +195,8 @@ impl Dispatcher {
         } else if followed <= FOLLOWED_MAX
             && submitted_at.elapsed() <= CANDIDATES_MAX_AGE
             // The worker does not rest, and no probe is due.
-            && matches!(self.worker.health.choices(), Some([Novelty::Any]))
-            && self.wants(&ready, Novelty::Any)
+            && matches!(self.worker.health.choices(), Some([ProbePreference::Any]))
+            && self.wants(&ready, ProbePreference::Any)
             && !self.forbidden.contains(&ready.definition())
             && let Some(turn) = self.worker.rate.try_turn()
         {
@@ -219,7 +219,7 @@ impl Dispatcher {
     async fn next_candidate(&mut self) -> anyhow::Result<Option<ReadyStep>> {
         let Some(choices) = self.worker.health.choices() else { return Ok(None) };
         let mut candidates = std::mem::take(&mut self.candidates);
-        candidates.retain(|ready| self.wants(ready, Novelty::Any));
+        candidates.retain(|ready| self.wants(ready, ProbePreference::Any));
         if choices.len() > 1 || self.listed_at.elapsed() > CANDIDATES_MAX_AGE {
             candidates.clear();
         }
@@ -235,7 +235,7 @@ impl Dispatcher {
 
     fn finish(&mut self, joined: Result<(Id, Result<Report, CallError>), JoinError>) -> anyhow::Result<()> {
         let (id, report) = joined?;
-        let Running { ready, followed } = self.running.remove(&id).context("an unknown task has ended")?;
+        let RunningStep { ready, followed } = self.running.remove(&id).context("an unknown task has ended")?;
         self.worker.health.ended(&ready);
         // The server has not offered this step, so a refusal is no error, and says nothing about the candidates.
         if followed > 0 && matches!(report, Ok(Report::Taken) | Err(CallError::Refused(_))) {
@@ -261,7 +261,7 @@ impl Dispatcher {
         Ok(())
     }
 
-    async fn list(&self, novelty: Novelty) -> anyhow::Result<Vec<ReadyStep>> {
+    async fn list(&self, novelty: ProbePreference) -> anyhow::Result<Vec<ReadyStep>> {
         let mut pages = Vec::new();
         if self.worker.args.process.is_empty() {
             pages.push(self.list_pages(json!({}), novelty).await?);
@@ -276,7 +276,7 @@ impl Dispatcher {
     }
 
     /// Reads pages until one has a step for this worker.
-    async fn list_pages(&self, mut arguments: Value, novelty: Novelty) -> anyhow::Result<Vec<ReadyStep>> {
+    async fn list_pages(&self, mut arguments: Value, novelty: ProbePreference) -> anyhow::Result<Vec<ReadyStep>> {
         arguments["limit"] = CANDIDATES.into();
         loop {
             let page: Value = self.worker.server.call("get_work", &arguments, CALL_TIMEOUT).await?;
@@ -298,7 +298,7 @@ impl Dispatcher {
         }
     }
 
-    fn wants(&self, ready: &ReadyStep, novelty: Novelty) -> bool {
+    fn wants(&self, ready: &ReadyStep, novelty: ProbePreference) -> bool {
         let steps = &self.worker.args.step;
         (steps.is_empty() || steps.contains(&ready.step_id))
             && self.worker.args.mode.is_none_or(|mode| mode.includes(&ready.mode))

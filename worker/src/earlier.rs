@@ -17,23 +17,23 @@ const TIMEOUT: Duration = Duration::from_mins(5);
 const BYTES_MAX: u64 = 1 << 30;
 
 /// Why a file is not there.
-enum Missing {
+enum MissingFileReason {
     ForNow(String),
     /// The step may not need the file, so it runs without it.
     ForGood(String),
     Disk(std::io::Error),
 }
 
-struct Cited {
+struct CitedFile {
     /// The step that cites the file, or `None` for an input of the run.
     step: Option<String>,
     id: String,
     url: String,
 }
 
-fn cited(task: &Task) -> Vec<Cited> {
+fn cited(task: &Task) -> Vec<CitedFile> {
     let cite = |step: Option<&String>, id: &str, url: &str| {
-        (!id.is_empty() && !url.is_empty()).then(|| Cited {
+        (!id.is_empty() && !url.is_empty()).then(|| CitedFile {
             step: step.cloned(),
             id: id.to_owned(),
             url: url.to_owned(),
@@ -58,7 +58,7 @@ pub async fn download(
     progress: &Progress,
 ) -> Result<Vec<EarlierFile>, Failure> {
     let (mut files, mut room) = (Vec::new(), BYTES_MAX);
-    for Cited { step, id, url } in cited(task) {
+    for CitedFile { step, id, url } in cited(task) {
         let path = folder.join(files.len().to_string());
         let source = step.as_deref().unwrap_or("the inputs");
         match async { save(open(server, &id, &url).await?, &id, &path, room).await }.await {
@@ -66,11 +66,13 @@ pub async fn download(
                 room -= file.bytes;
                 files.push(EarlierFile { step, ..file });
             }
-            Err(Missing::ForGood(why)) => progress.report(&format!("the file {id} of {source} is left out: {why}")),
-            Err(Missing::ForNow(why)) => {
+            Err(MissingFileReason::ForGood(why)) => {
+                progress.report(&format!("the file {id} of {source} is left out: {why}"))
+            }
+            Err(MissingFileReason::ForNow(why)) => {
                 return Err(Failure::temporary(format!("cannot download the file {id} of {source}: {why}")));
             }
-            Err(Missing::Disk(error)) => {
+            Err(MissingFileReason::Disk(error)) => {
                 return Err(Failure::Broken(format!("The worker cannot use its --work-dir: {error}")));
             }
         }
@@ -79,7 +81,7 @@ pub async fn download(
 }
 
 /// Asks the worker's own node first, since a worker in a cluster may not reach the public URL.
-async fn open(server: &Server, id: &str, url: &str) -> Result<Response, Missing> {
+async fn open(server: &Server, id: &str, url: &str) -> Result<Response, MissingFileReason> {
     let query = Url::parse(url).ok().filter(|url| url.path().ends_with(&format!("/files/{id}")));
     let own = query.zip(server.current_url().strip_suffix("/mcp"));
     let own = own.map(|(url, base)| format!("{base}/files/{id}?{}", url.query().unwrap_or_default()));
@@ -99,7 +101,7 @@ async fn open(server: &Server, id: &str, url: &str) -> Result<Response, Missing>
             }
         }
     }
-    Err(if may_recover { Missing::ForNow(reason) } else { Missing::ForGood(reason) })
+    Err(if may_recover { MissingFileReason::ForNow(reason) } else { MissingFileReason::ForGood(reason) })
 }
 
 /// Describes a failed download without its URL, which opens the file for anybody.
@@ -107,19 +109,19 @@ fn explain(error: reqwest::Error) -> String {
     anyhow::Error::new(error.without_url()).root_cause().to_string()
 }
 
-async fn save(mut response: Response, id: &str, path: &Path, room: u64) -> Result<EarlierFile, Missing> {
+async fn save(mut response: Response, id: &str, path: &Path, room: u64) -> Result<EarlierFile, MissingFileReason> {
     let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
     let name = header(CONTENT_DISPOSITION).and_then(file_name).unwrap_or_else(|| id.to_owned());
     let content_type = header(CONTENT_TYPE).unwrap_or("application/octet-stream").to_owned();
-    let (mut file, mut bytes) = (tokio::fs::File::create(path).await.map_err(Missing::Disk)?, 0);
-    while let Some(chunk) = response.chunk().await.map_err(|error| Missing::ForNow(explain(error)))? {
+    let (mut file, mut bytes) = (tokio::fs::File::create(path).await.map_err(MissingFileReason::Disk)?, 0);
+    while let Some(chunk) = response.chunk().await.map_err(|error| MissingFileReason::ForNow(explain(error)))? {
         bytes += chunk.len() as u64;
         if bytes > room {
-            return Err(Missing::ForGood(format!("the files of a step may have {BYTES_MAX} bytes in all")));
+            return Err(MissingFileReason::ForGood(format!("the files of a step may have {BYTES_MAX} bytes in all")));
         }
-        file.write_all(&chunk).await.map_err(Missing::Disk)?;
+        file.write_all(&chunk).await.map_err(MissingFileReason::Disk)?;
     }
-    file.flush().await.map_err(Missing::Disk)?;
+    file.flush().await.map_err(MissingFileReason::Disk)?;
     Ok(EarlierFile { id: id.to_owned(), step: None, name, content_type, bytes, path: path.to_owned() })
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use prometheus_client::metrics::gauge::Gauge;
 use tokio::time::Instant;
 
-use crate::breaker::{Breaker, Fault, Novelty, StepKey};
+use crate::breaker::{Breaker, Fault, ProbePreference, StepKey};
 use crate::log::{log, shorten};
 use crate::task::ReadyStep;
 
@@ -68,12 +68,12 @@ impl Health {
         self.state().breaker.is_paused(&key(ready))
     }
 
-    pub fn choices(&self) -> Option<&'static [Novelty]> {
+    pub fn choices(&self) -> Option<&'static [ProbePreference]> {
         let (state, now) = (self.state(), Instant::now());
         state.breaker.choices(now).filter(|_| state.rests_until <= now)
     }
 
-    pub fn admits(&self, ready: &ReadyStep, novelty: Novelty) -> bool {
+    pub fn admits(&self, ready: &ReadyStep, novelty: ProbePreference) -> bool {
         self.state().breaker.admits(&key(ready), novelty, Instant::now())
     }
 

@@ -46,7 +46,7 @@ mod worker;
 use std::pin::Pin;
 
 pub use args::Args;
-pub use backtest::{OldStep, Tester, TesterArgs, Tried};
+pub use backtest::{OldStep, Tester, TesterArgs, TrialResult};
 pub use gateway::{Gateway, GatewayAcceptArgs, GatewayArgs, GatewayInitArgs, GatewayLoginArgs};
 pub use script::{ActionsArgs, CallArgs, actions, call};
 pub use task::EarlierFile;

@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::answer::Failure;
 use crate::model;
 use crate::server::CallError;
-use crate::tools::{CallResult, Called, Outcome};
+use crate::tools::{CallReply, CallResult, Outcome};
 
 pub fn text(text: impl Into<String>) -> CallToolResult {
     CallToolResult::success(vec![ContentBlock::text(text.into())])
@@ -69,12 +69,12 @@ pub fn of_result(result: CallResult) -> CallToolResult {
     own
 }
 
-pub fn of_called(called: Called) -> CallToolResult {
+pub fn of_called(called: CallReply) -> CallToolResult {
     let is_error = match called {
-        Called::Made(result) => return of_result(result),
-        Called::Refused(reason) => return error(reason),
-        Called::Recorded(ref recorded) => recorded.result.outcome != Outcome::Done,
-        Called::Proposed(_) | Called::Replayed(_) => false,
+        CallReply::Made(result) => return of_result(result),
+        CallReply::Refused(reason) => return error(reason),
+        CallReply::Recorded(ref recorded) => recorded.result.outcome != Outcome::Done,
+        CallReply::Proposed(_) | CallReply::Replayed(_) => false,
     };
     let message = model::message(called, true);
     if is_error { error(message) } else { text(message) }

@@ -19,11 +19,11 @@ use crate::executor::Executor;
 use crate::folder::StepFolder;
 use crate::lease::{self, Lease};
 use crate::log::{log, shorten};
-use crate::rate::Turn;
+use crate::rate::StartPermit;
 use crate::server::{CallError, request_id};
 use crate::task::{Claim, ReadyStep, Task};
 use crate::tools::{Caller, Rules};
-use crate::verdict::{self, Verdict};
+use crate::verdict::{self, FailureAction};
 use crate::worker::Worker;
 
 const NOTE_CHARS: usize = 4000;
@@ -63,7 +63,7 @@ enum Outcome {
 pub async fn run(
     worker: Arc<Worker>,
     (ready, taken): (ReadyStep, Option<Box<Claim>>),
-    turn: Turn,
+    turn: StartPermit,
     shutdown: CancellationToken,
 ) -> Result<Report, CallError> {
     if let Some(model) = worker.model.as_ref().filter(|_| taken.is_none() && worker.health.is_paused(&ready)) {
@@ -185,7 +185,7 @@ struct Step<'a> {
 
 impl Step<'_> {
     /// Works on the step until it has an outcome. `None` if the worker stops first.
-    async fn settle(&mut self, mut turn: Turn) -> Result<Option<Outcome>, CallError> {
+    async fn settle(&mut self, mut turn: StartPermit) -> Result<Option<Outcome>, CallError> {
         if self.executor.is_none() {
             let progress = self.lease.progress.latest();
             let why = if self.worker.agentd.is_some() { NO_WORKFLOW } else { ONLY_ACTIONS };
@@ -210,12 +210,12 @@ impl Step<'_> {
                 Err(failure) => failure,
             };
             let pause = match verdict::judge(self.worker, &self.task, failure, &self.result, began)? {
-                Verdict::Escalate(note) => return self.escalate(&note).await.map(Some),
-                Verdict::Wait { note, pause } => match Box::pin(self.wait(&note, pause)).await? {
+                FailureAction::Escalate(note) => return self.escalate(&note).await.map(Some),
+                FailureAction::Wait { note, pause } => match Box::pin(self.wait(&note, pause)).await? {
                     ControlFlow::Break(outcome) => return Ok(Some(outcome)),
                     ControlFlow::Continue(pause) => pause,
                 },
-                Verdict::Retry(issues) => {
+                FailureAction::Retry(issues) => {
                     let number = self.task.try_number;
                     log!("{}: try {number} failed: {}", self.task.ready, issues.join("; "));
                     self.task.try_number += 1;
@@ -235,7 +235,7 @@ impl Step<'_> {
         Ok(None)
     }
 
-    async fn try_once(&mut self, turn: Turn) -> Result<&'static str, Failure> {
+    async fn try_once(&mut self, turn: StartPermit) -> Result<&'static str, Failure> {
         let lease = self.lease;
         self.is_calling.store(false, Ordering::Relaxed);
         let answer = lease.during(Box::pin(self.work(turn))).await.map_err(Failure::Lost)?;
@@ -258,7 +258,7 @@ impl Step<'_> {
         }
     }
 
-    async fn work(&mut self, turn: Turn) -> Result<Answer, Failure> {
+    async fn work(&mut self, turn: StartPermit) -> Result<Answer, Failure> {
         self.result.clear();
         let no_folder =
             |error: &std::io::Error| Failure::Broken(format!("The worker cannot use its --work-dir: {error}"));

@@ -15,7 +15,7 @@ const LONGEST_GROWN_PAUSE: Duration = Duration::from_mins(5);
 /// The server's limit for the length of a pause.
 const LONGEST_PAUSE: Duration = Duration::from_hours(24);
 
-pub enum Verdict {
+pub enum FailureAction {
     Retry(Vec<String>),
     /// `pause` is the time that a service has asked for.
     Wait {
@@ -33,19 +33,19 @@ pub fn judge(
     failure: Failure,
     result: &str,
     began: Instant,
-) -> Result<Verdict, CallError> {
+) -> Result<FailureAction, CallError> {
     let (health, tries) = (&worker.health, task.try_number);
     let has_tries_left = tries < worker.args.limits.tries;
     let gave_up = |issues: &str| format!("The worker gave up after try {tries}:\n{issues}");
     let bad_result = |note: String| {
         health.failed(&task.ready, Fault::BadResult, &note);
-        Verdict::Escalate(with_result(note, result))
+        FailureAction::Escalate(with_result(note, result))
     };
     let blame = |fault, cause: String, details: Option<String>| {
         if health.failed(&task.ready, fault, &cause) {
-            Verdict::Escalate(details.map_or_else(|| cause.clone(), |details| format!("{cause}\n{details}")))
+            FailureAction::Escalate(details.map_or_else(|| cause.clone(), |details| format!("{cause}\n{details}")))
         } else {
-            Verdict::Wait { note: cause, pause: None }
+            FailureAction::Wait { note: cause, pause: None }
         }
     };
     if !matches!(failure, Failure::Lost(_) | Failure::Escalate(_) | Failure::OverLimit(_)) {
@@ -55,20 +55,20 @@ pub fn judge(
         Failure::Lost(error) => return Err(error),
         Failure::Escalate(note) => {
             health.succeeded(&task.ready, began);
-            Verdict::Escalate(note)
+            FailureAction::Escalate(note)
         }
         Failure::OverLimit(note) | Failure::CallFailed(note) => bad_result(note),
-        Failure::Temporary { note, pause } => Verdict::Wait { note, pause },
+        Failure::Temporary { note, pause } => FailureAction::Wait { note, pause },
         Failure::Broken(reason) => blame(Fault::Broken, reason, None),
         Failure::ToolsDown(note) => {
             health.failed(&task.ready, Fault::Broken, &note);
-            Verdict::Wait { note, pause: None }
+            FailureAction::Wait { note, pause: None }
         }
         Failure::Crashed(Crash { issue: Some(issue), .. }) if has_tries_left && !health.is_paused(&task.ready) => {
-            Verdict::Retry(vec![issue])
+            FailureAction::Retry(vec![issue])
         }
         Failure::Crashed(Crash { cause, issue }) => blame(Fault::Crash, cause, issue.as_deref().map(gave_up)),
-        Failure::Retry(issues) if has_tries_left => Verdict::Retry(issues),
+        Failure::Retry(issues) if has_tries_left => FailureAction::Retry(issues),
         Failure::Retry(issues) => {
             bad_result(format!("The result was refused: {}\nThe worker gave up after try {tries}.", issues.join("\n")))
         }

@@ -18,7 +18,7 @@ use crate::health::Health;
 use crate::log::log;
 use crate::metrics::Metrics;
 use crate::model::Model;
-use crate::rate::{Rate, Turn};
+use crate::rate::{StartPermit, StartRateLimiter};
 use crate::script::Script;
 use crate::server::{CALL_TIMEOUT, COPY_PROFILE, COPY_REFUSAL, CallError, Server, TOOLS_PROFILE};
 use crate::tools::{Holder, Journal, Rules, Toolbox};
@@ -50,7 +50,7 @@ pub struct Worker {
     pub agentd: Option<Agentd>,
     pub toolbox: Arc<Toolbox>,
     pub health: Arc<Health>,
-    pub rate: Rate,
+    pub rate: StartRateLimiter,
     /// Whether the worker wants any step that its options allow. Otherwise it has to choose from a list.
     pub wants_all: AtomicBool,
     /// Whether the worker has been told to stop.
@@ -131,7 +131,8 @@ impl Worker {
         if args.mode.is_none() {
             log!("warning: this worker does the steps of test runs, too; choose with --mode live, test or all");
         }
-        let (rate, profiles) = (Rate::new(args.limits.rate), (description.profiles.clone(), Instant::now()).into());
+        let (rate, profiles) =
+            (StartRateLimiter::new(args.limits.rate), (description.profiles.clone(), Instant::now()).into());
         let wants_all = ((script.is_some() || model.is_some())
             && args.process.len().max(args.step.len()) <= FILTER_NAMES_MAX)
             .into();
@@ -179,7 +180,7 @@ impl Worker {
     }
 
     /// The argument `take` of a submission, and the turn for that step, if the worker can start another one.
-    pub async fn next_take(&self) -> Option<(Value, Turn)> {
+    pub async fn next_take(&self) -> Option<(Value, StartPermit)> {
         let is_healthy = self.health.problem().is_none() && self.health.choices().is_some();
         if !(is_healthy && self.wants_all.load(Ordering::Relaxed) && self.has_profile(TAKE_PROFILE).await) {
             return None;

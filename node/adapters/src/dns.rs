@@ -22,8 +22,8 @@ const PATIENCE: Duration = Duration::from_millis(200);
 const UNKNOWN_NAME: [&str; 2] = ["not known", "No address associated"];
 
 /// All addresses have the port 0.
-type Answer = Result<Vec<SocketAddr>, String>;
-type Lookup = Shared<oneshot::Receiver<Answer>>;
+type LookupResult = Result<Vec<SocketAddr>, String>;
+type Lookup = Shared<oneshot::Receiver<LookupResult>>;
 
 pub(crate) static SYSTEM: LazyLock<Resolver> =
     LazyLock::new(|| Resolver::new(|host| Ok((host, 0).to_socket_addrs()?.collect())));
@@ -31,11 +31,11 @@ pub(crate) static SYSTEM: LazyLock<Resolver> =
 #[derive(Clone)]
 pub(crate) struct Resolver {
     ask: fn(&str) -> io::Result<Vec<SocketAddr>>,
-    names: Arc<Mutex<BTreeMap<String, Name>>>,
+    names: Arc<Mutex<BTreeMap<String, HostEntry>>>,
 }
 
 #[derive(Default)]
-struct Name {
+struct HostEntry {
     running: Option<Lookup>,
     last_answer: Option<Vec<SocketAddr>>,
 }
@@ -51,7 +51,7 @@ impl Resolver {
     }
 
     /// The present addresses of a host, each with the port 0.
-    pub(crate) async fn lookup(&self, host: &str) -> Answer {
+    pub(crate) async fn lookup(&self, host: &str) -> LookupResult {
         if let Ok(address) = host.parse::<IpAddr>() {
             return Ok(vec![(address, 0).into()]);
         }
@@ -59,7 +59,7 @@ impl Resolver {
     }
 
     /// Resolves a host, but uses the last answer while DNS is slow or down. The caller must notice if another machine has that address now.
-    pub(crate) async fn lookup_or_last(&self, host: &str) -> Answer {
+    pub(crate) async fn lookup_or_last(&self, host: &str) -> LookupResult {
         let last_answer = || self.names().get(host).and_then(|name| name.last_answer.clone());
         if last_answer().is_some()
             && let Ok(Ok(found)) = timeout(PATIENCE, self.lookup(host)).await
@@ -91,7 +91,7 @@ impl Resolver {
         Ok(names.entry(host.to_owned()).or_default().running.insert(answer.shared()).clone())
     }
 
-    fn ask_and_remember(&self, host: String) -> Answer {
+    fn ask_and_remember(&self, host: String) -> LookupResult {
         let answer = (self.ask)(&host).map_err(|error| error.to_string());
         let mut names = self.names();
         let name = names.entry(host).or_default();
@@ -104,7 +104,7 @@ impl Resolver {
         answer
     }
 
-    fn names(&self) -> MutexGuard<'_, BTreeMap<String, Name>> {
+    fn names(&self) -> MutexGuard<'_, BTreeMap<String, HostEntry>> {
         self.names.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_env::other_cluster::{AskCluster, CLUSTER_ID_PATH, Presence};
+use quorate_env::other_cluster::{AskCluster, CLUSTER_ID_PATH, ProbeResult};
 
 use crate::http_client::{client, root_cause, uses_proxy};
 
@@ -19,22 +19,22 @@ pub fn asker() -> AskCluster {
             let url = format!("{}{CLUSTER_ID_PATH}", public_url.trim_end_matches('/'));
             match ask(&url).await {
                 Ok(presence) => presence,
-                Err(error) if is_refused(&error) && !error.url().is_none_or(uses_proxy) => Presence::Nobody,
-                Err(error) => Presence::Unknown(root_cause(&error)),
+                Err(error) if is_refused(&error) && !error.url().is_none_or(uses_proxy) => ProbeResult::Nobody,
+                Err(error) => ProbeResult::Unknown(root_cause(&error)),
             }
         })
     })
 }
 
-async fn ask(url: &str) -> reqwest::Result<Presence> {
+async fn ask(url: &str) -> reqwest::Result<ProbeResult> {
     let response = client(TIMEOUT)?.get(url).send().await?;
-    let other_program = Presence::Unknown(format!("status {}, without the id of a cluster", response.status()));
+    let other_program = ProbeResult::Unknown(format!("status {}, without the id of a cluster", response.status()));
     if !response.status().is_success() || response.content_length() != Some(ANSWER_BYTES) {
         return Ok(other_program);
     }
     let id = response.text().await?.trim_end().to_owned();
     let is_id = id.chars().all(|character| character.is_ascii_hexdigit() || character == '-');
-    Ok(if is_id { Presence::Cluster(id) } else { other_program })
+    Ok(if is_id { ProbeResult::Cluster(id) } else { other_program })
 }
 
 fn is_refused(error: &reqwest::Error) -> bool {

@@ -86,11 +86,11 @@ pub struct Item {
     /// What happens after each decision.
     pub then: Vec<String>,
     /// The tool calls that approving allows, if any.
-    pub allows: Option<Allows>,
+    pub allows: Option<ApprovalEffects>,
 }
 
 /// The tool calls that approving a work item allows.
-pub struct Allows {
+pub struct ApprovalEffects {
     /// One line, which says that it is not all.
     pub summary: String,
     /// Each call with each argument, or why the message lacks them.

@@ -8,10 +8,10 @@ use futures_util::future::BoxFuture;
 pub const CLUSTER_ID_PATH: &str = "/cluster-id";
 
 /// Takes a `public_url`, and returns within a few seconds.
-pub type AskCluster = Arc<dyn Fn(String) -> BoxFuture<'static, Presence> + Send + Sync>;
+pub type AskCluster = Arc<dyn Fn(String) -> BoxFuture<'static, ProbeResult> + Send + Sync>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Presence {
+pub enum ProbeResult {
     /// A node of the cluster with this id has answered.
     Cluster(String),
     /// The machine has refused the connection.

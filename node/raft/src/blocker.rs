@@ -22,7 +22,7 @@ pub enum BlockReason {
 
 /// The kinds of work that a blocker stops. Each includes the ones before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Waiting {
+pub enum BlockedWork {
     Nothing,
     AnnouncedCalls,
     /// All that acts on other systems.
@@ -79,12 +79,14 @@ impl BlockReason {
         }
     }
 
-    pub fn waiting(self) -> Waiting {
+    pub fn waiting(self) -> BlockedWork {
         match self {
-            Self::Replaced => Waiting::Writes,
-            Self::Held | Self::Unconfirmed => Waiting::Effects,
-            Self::StoreEmptied | Self::StoreFails | Self::NoCreateOnly | Self::EarlierStore => Waiting::AnnouncedCalls,
-            Self::StoreWaived => Waiting::Nothing,
+            Self::Replaced => BlockedWork::Writes,
+            Self::Held | Self::Unconfirmed => BlockedWork::Effects,
+            Self::StoreEmptied | Self::StoreFails | Self::NoCreateOnly | Self::EarlierStore => {
+                BlockedWork::AnnouncedCalls
+            }
+            Self::StoreWaived => BlockedWork::Nothing,
         }
     }
 
@@ -123,7 +125,7 @@ impl BlockReason {
     }
 }
 
-impl Waiting {
+impl BlockedWork {
     pub fn text(self) -> &'static str {
         match self {
             Self::Nothing => "Nothing waits",
@@ -188,7 +190,7 @@ impl fmt::Display for Blocker {
 
 impl Authority {
     /// The first blocker that lets this work wait.
-    pub fn stops(&self, work: Waiting) -> Option<&Blocker> {
+    pub fn stops(&self, work: BlockedWork) -> Option<&Blocker> {
         self.blockers.iter().find(|blocker| blocker.reason.waiting() >= work)
     }
 

@@ -1,6 +1,6 @@
 //! Runs and supervises the background [`Job`]s of a node.
 //!
-//! For example, the job `outbox` has the scope [`Scope::LedShards`]. When this node starts to lead shard 2, the runner creates the job
+//! For example, the job `outbox` has the scope [`JobScope::LedShards`]. When this node starts to lead shard 2, the runner creates the job
 //! for that shard, and calls `round` again and again. After an error it waits longer. After a panic, or a round that hangs, it
 //! creates the job anew. When the node stops leading, the runner drops the job with all that it remembers.
 
@@ -22,7 +22,7 @@ use quorate_proto::GroupId;
 use quorate_raft::groups::Groups;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::standing::Standing;
+use crate::standing::ServiceState;
 
 const ADDED_SHARDS_INTERVAL: Duration = Duration::from_millis(500);
 const RETRY_MAX: Duration = Duration::from_secs(10);
@@ -41,7 +41,7 @@ const PANIC_SHOWN_FOR: Duration = Duration::from_mins(15);
 
 /// Where a job runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Scope {
+pub enum JobScope {
     /// The job runs once on each node.
     Node,
     /// The job runs on the node that leads the catalog.
@@ -54,13 +54,13 @@ pub enum Scope {
 
 /// When the next round starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Next {
+pub enum NextRound {
     Now,
     /// The next round starts after [`Job::wait`].
     Later,
 }
 
-impl Next {
+impl NextRound {
     pub fn now_if(has_more: bool) -> Self {
         if has_more { Self::Now } else { Self::Later }
     }
@@ -69,7 +69,7 @@ impl Next {
 pub trait Job: Send {
     /// The job's name. Metrics use it, so it never changes.
     const NAME: &'static str;
-    const SCOPE: Scope;
+    const SCOPE: JobScope;
     /// The job waits until the cluster has this feature level.
     const LEVEL: u32 = 1;
     /// A job that acts on other systems waits while a blocker stops such effects.
@@ -77,7 +77,7 @@ pub trait Job: Send {
     const INTERVAL: Duration;
 
     /// Runs one round of the job. The future can be dropped at any `await`.
-    fn round(&mut self) -> impl Future<Output = Result<Next, String>> + Send;
+    fn round(&mut self) -> impl Future<Output = Result<NextRound, String>> + Send;
 
     /// A round that takes longer hangs. It is dropped, and the job counts as failing since the round began.
     fn round_limit(&self) -> Duration {
@@ -132,7 +132,7 @@ impl Runner {
     /// Runs a job until this future is dropped. `new` gets the job's shard, or else the catalog.
     pub async fn run<J: Job>(&self, new: impl Fn(GroupId) -> J + Send + Sync) {
         self.statuses().entry(J::NAME).or_default();
-        if matches!(J::SCOPE, Scope::Node | Scope::LedCatalog) {
+        if matches!(J::SCOPE, JobScope::Node | JobScope::LedCatalog) {
             return self.supervise(GroupId::Catalog, &new).await;
         }
         // A shard that is unavailable holds up no other.
@@ -189,7 +189,7 @@ impl Runner {
                         continue;
                     };
                     retry.reset();
-                    if next == Next::Later {
+                    if next == NextRound::Later {
                         job.wait(None).await;
                     }
                     restart.reset();
@@ -212,10 +212,10 @@ impl Runner {
     }
 
     fn should_run<J: Job>(&self, group: GroupId) -> bool {
-        (matches!(J::SCOPE, Scope::Node | Scope::AllShards) || self.groups.leads(group))
+        (matches!(J::SCOPE, JobScope::Node | JobScope::AllShards) || self.groups.leads(group))
             && (J::LEVEL == 1 || self.groups.feature_level() >= J::LEVEL)
             && (!J::WAITS_FOR_RELEASE
-                || Standing::read(&*self.groups).is_ok_and(|standing| standing.stops_effects().is_none()))
+                || ServiceState::read(&*self.groups).is_ok_and(|standing| standing.stops_effects().is_none()))
     }
 
     fn record(&self, job: &'static str, group: GroupId, error: Option<&String>, at: Instant) {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_proto::GroupId;
-use quorate_raft::blocker::{Authority, Blocker, Waiting};
+use quorate_raft::blocker::{Authority, BlockedWork, Blocker};
 use quorate_raft::groups::Groups;
 use quorate_statemachine::catalog::{held, read};
 use quorate_statemachine::store::Fatal;
@@ -15,7 +15,7 @@ pub const CHAT: &str = "chat";
 pub const NOTIFICATIONS: &str = "notifications";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Standing {
+pub struct ServiceState {
     /// Whether the cluster is held: after a restore or a recovery, until the release.
     is_held: bool,
     /// Where the cluster may send, if it is a copy.
@@ -23,7 +23,7 @@ pub struct Standing {
     authority: Option<Arc<Authority>>,
 }
 
-impl Standing {
+impl ServiceState {
     pub fn read(groups: &dyn Groups) -> Result<Self, String> {
         Ok(Self::of_catalog(groups)?.with(groups.authority()))
     }
@@ -45,7 +45,7 @@ impl Standing {
 
     /// Why schedules, messages, receipts and steps with writing tools wait.
     pub fn stops_effects(&self) -> Option<&Blocker> {
-        self.blockers().find(|blocker| blocker.reason.waiting() >= Waiting::Effects)
+        self.blockers().find(|blocker| blocker.reason.waiting() >= BlockedWork::Effects)
     }
 
     /// Reads the replica on this node. That is safe, because the first snapshot of a restored catalog has the hold. Fails on a new
@@ -78,7 +78,7 @@ impl Standing {
 }
 
 pub fn is_copy(groups: &dyn Groups) -> bool {
-    Standing::read(groups).is_ok_and(|standing| standing.copy.is_some())
+    ServiceState::read(groups).is_ok_and(|standing| standing.copy.is_some())
 }
 
 #[cfg(test)]
@@ -87,13 +87,15 @@ mod tests {
 
     #[test]
     fn a_copy_sends_only_where_it_is_told() {
-        let copy =
-            Standing { copy: Some([MAIL, "https://test.example/"].map(String::from).into()), ..Standing::default() };
+        let copy = ServiceState {
+            copy: Some([MAIL, "https://test.example/"].map(String::from).into()),
+            ..ServiceState::default()
+        };
         for allowed in [MAIL, "https://test.example", "https://test.example/a", "https://test.example?a"] {
             assert!(copy.may_send(allowed), "{allowed}");
         }
         for other in [CHAT, "https://test.example.com/", "https://test.example:1/", "https://test.example@a.example/"] {
-            assert!(!copy.may_send(other) && Standing::default().may_send(other), "{other}");
+            assert!(!copy.may_send(other) && ServiceState::default().may_send(other), "{other}");
         }
     }
 }

@@ -10,7 +10,7 @@ use clap::Args;
 use object_store::ObjectStore;
 use quorate_adapters::object_storage;
 use quorate_cli::output::terminal;
-use quorate_service::backup::{GroupProgress, Seal, Storage, clusters, owner};
+use quorate_service::backup::{BackupCipher, GroupProgress, Storage, clusters, owner};
 use tokio::time::sleep;
 
 use super::config;
@@ -67,11 +67,11 @@ pub(super) fn print_clusters(clusters: &[FoundCluster]) {
 }
 
 /// The URL of the backup, and its keys.
-pub(super) fn locate(config: &Config, from: Option<&str>) -> anyhow::Result<(String, Arc<Seal>)> {
+pub(super) fn locate(config: &Config, from: Option<&str>) -> anyhow::Result<(String, Arc<BackupCipher>)> {
     let options = config.backup.as_ref().map(|backup| backup.options(|name| std::env::var(name).ok()));
     let url = from.or(options.as_ref().map(|options| options.url.as_str()));
     let url = url.context("the settings have no backup.url; set it, or name the backup with --from")?.to_owned();
-    Ok((url, options.map_or_else(|| Arc::new(Seal::new(None)), |options| options.seal)))
+    Ok((url, options.map_or_else(|| Arc::new(BackupCipher::new(None)), |options| options.seal)))
 }
 
 impl Source {

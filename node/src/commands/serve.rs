@@ -66,7 +66,7 @@ impl Serve {
         let _reload = AbortOnDropHandle::new(tokio::spawn(reload.run()));
         let process = ProcessState { live, diagnostics, trace_metrics };
         let mut stop = signal::StopSignal::listen()?;
-        while let Ended::Removed = run_server(&config, &process, &mut stop).await? {
+        while let ShutdownCause::Removed = run_server(&config, &process, &mut stop).await? {
             prepare_to_rejoin(&DataFolder(config.data_dir.clone()))?;
         }
         tracing::info!("stopped");
@@ -83,31 +83,35 @@ struct ProcessState {
 }
 
 /// Why a server has stopped.
-enum Ended {
+enum ShutdownCause {
     Signal,
     /// The node was removed from the cluster or is damaged, and should join again (`cluster.rejoin`).
     Removed,
 }
 
-async fn run_server(config: &Config, process: &ProcessState, stop: &mut signal::StopSignal) -> anyhow::Result<Ended> {
+async fn run_server(
+    config: &Config,
+    process: &ProcessState,
+    stop: &mut signal::StopSignal,
+) -> anyhow::Result<ShutdownCause> {
     let cluster = cluster_options(config.cluster.as_ref(), config.shards)?;
     let ProcessState { live, diagnostics, trace_metrics } = process.clone();
     let options = Options { diagnostics, trace_metrics, ..options(config.clone(), cluster, live).await? };
     let started = Box::pin(Server::start(options));
     let server = tokio::select! {
         server = started => server?,
-        () = stop.wait() => return Ok(Ended::Signal),
+        () = stop.wait() => return Ok(ShutdownCause::Signal),
     };
     tracing::info!(mcp = server.mcp_url, admin = server.admin_url, "serving");
     let rejoins = config.cluster.as_ref().is_some_and(|cluster| cluster.rejoin);
-    let (mut ended, mut failed) = (Ended::Signal, None);
+    let (mut ended, mut failed) = (ShutdownCause::Signal, None);
     tokio::select! {
         () = stop.wait() => tokio::select! {
             () = delay_stop(&server, config) => {}
             () = stop.wait() => {}
         },
         error = server.failed() => failed = Some(error),
-        () = server.wait_until_unneeded(), if rejoins => ended = Ended::Removed,
+        () = server.wait_until_unneeded(), if rejoins => ended = ShutdownCause::Removed,
     }
     // Calls in progress may hang on a broken disk.
     if tokio::time::timeout(STOP_TIMEOUT, server.stop()).await.is_err() {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_adapters::object_storage;
-use quorate_service::backup::{BackupOptions, SECRET_BYTES_MIN, Seal};
+use quorate_service::backup::{BackupCipher, BackupOptions, SECRET_BYTES_MIN};
 use serde::Deserialize;
 
 use super::Errors;
@@ -84,7 +84,7 @@ impl BackupConfig {
         let others = self.other_keys_env.iter().filter_map(|name| environment(name));
         BackupOptions {
             url: self.url.clone(),
-            seal: Arc::new(Seal::new(key.as_deref()).with_other_keys(others)),
+            seal: Arc::new(BackupCipher::new(key.as_deref()).with_other_keys(others)),
             interval: Duration::from_secs(self.interval_s),
             base_every: Duration::from_secs(self.base_every_s),
             keep: Duration::from_secs(self.keep_s),

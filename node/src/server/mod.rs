@@ -32,7 +32,7 @@ use quorate_http::http::health::{cluster_id, public_health};
 use quorate_http::http::observe::Metrics;
 use quorate_http::http::rate_limit::RateLimit;
 use quorate_http::http::serve::{self, ConnectionLimits, Listener};
-use quorate_http::http::{Public, hooks, public, receipts, rest};
+use quorate_http::http::{PublicListenerParts, hooks, public, receipts, rest};
 use quorate_proto::Refusal;
 use quorate_raft::raft::RaftGroups;
 use quorate_service::api::{HasMembers, Settings};
@@ -167,7 +167,7 @@ impl Server {
             tracker: public_tracker.clone(),
         });
         let hooks = hooks::routes(&node.api, &rate_limit, &public_tracker);
-        let routes = public(Public {
+        let routes = public(PublicListenerParts {
             tools: Arc::clone(&node.api) as _,
             rest: rest::routes(Arc::clone(&node.api)),
             authenticator,

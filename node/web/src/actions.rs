@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use askama::Template;
 use quorate_model::view::Actions;
 use quorate_model::view::allowed::{Allowed, Call};
-use quorate_model::view::shown::Named;
+use quorate_model::view::shown::FormatWithNames;
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::{Caller, Grant, Refusal, RunId, WorkItemId};
 
@@ -18,8 +18,8 @@ use crate::Web;
 use crate::visitor::Visitor;
 
 use controls::Controls;
+use sheet::CallTable;
 pub(crate) use sheet::HeadlineHtml;
-use sheet::Sheet;
 
 /// The calls with all their arguments, without a heading.
 #[derive(Template)]
@@ -53,7 +53,7 @@ impl CallList {
     ) -> Result<Option<Self>, Refusal> {
         let actions = web.api.actions(&visitor.caller, ActionsOf { run, item }).await?;
         let names = web.names(&visitor.caller.org).await;
-        Ok(Self::new(Allowed::of_run(&actions, &Named(&visitor.clock, &|id| names.of(id)))))
+        Ok(Self::new(Allowed::of_run(&actions, &FormatWithNames(&visitor.clock, &|id| names.of(id)))))
     }
 
     fn all_calls(&self) -> impl Iterator<Item = &Call> {
@@ -75,8 +75,8 @@ impl CallList {
         HeadlineHtml { headline: self.allowed.headline() }
     }
 
-    fn sheet(&self) -> Sheet<'_> {
-        Sheet {
+    fn sheet(&self) -> CallTable<'_> {
+        CallTable {
             calls: &self.allowed.calls,
             columns: self.allowed.columns().filter(|_| !self.is_narrow),
             controls: Some(&self.controls),
@@ -85,12 +85,12 @@ impl CallList {
     }
 
     /// The calls that approving does not make, each group with its heading.
-    fn past(&self) -> Vec<(&'static str, Sheet<'_>)> {
+    fn past(&self) -> Vec<(&'static str, CallTable<'_>)> {
         let Allowed { left_out, removed, made, .. } = &self.allowed;
         [("Left out", left_out), ("No longer proposed", removed), ("Earlier in this run", made)]
             .into_iter()
             .filter(|(_, calls)| !calls.is_empty())
-            .map(|(heading, calls)| (heading, Sheet { calls, columns: None, controls: None, has_headline: false }))
+            .map(|(heading, calls)| (heading, CallTable { calls, columns: None, controls: None, has_headline: false }))
             .collect()
     }
 }

@@ -13,7 +13,7 @@ mod posted;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::{FieldType, truncate_for_issue};
-use quorate_model::input::{self, Declared, object};
+use quorate_model::input::{self, FieldSpec, object};
 use quorate_model::sentence::title;
 use quorate_proto::Caller;
 use quorate_proto::bindings::Access;
@@ -26,7 +26,7 @@ use budget::{Budget, declaration};
 pub(super) use files::ask_for_files;
 pub(super) use people::warn_of_strangers;
 pub(super) use pickers::{address_list, group_list, people_list};
-pub(super) use posted::Posted;
+pub(super) use posted::FormData;
 
 /// A declared field with its control.
 #[derive(Clone, Debug)]
@@ -97,7 +97,7 @@ fn warned_name(field: &str) -> String {
 /// refusal. Those of these fields start with `prefix`, such as `output`.
 pub(super) fn fields(
     declared: &Object,
-    posted: &Posted,
+    posted: &FormData,
     (prefix, issues): (&str, &[String]),
     clock: &Clock,
 ) -> Vec<Field> {
@@ -139,7 +139,7 @@ fn label(name: &str, clock: &Clock) -> String {
 }
 
 /// The author's description, and what the control expects.
-fn help(declared: &Declared, has_columns: bool, clock: &Clock) -> String {
+fn help(declared: &FieldSpec, has_columns: bool, clock: &Clock) -> String {
     let is_list = declared.kind == FieldType::List;
     let kind = if is_list { declared.item().kind } else { declared.kind };
     let has_times = kind == FieldType::Datetime || declared.columns.iter().any(|it| it.kind == FieldType::Datetime);
@@ -156,7 +156,7 @@ fn help(declared: &Declared, has_columns: bool, clock: &Clock) -> String {
 }
 
 /// The arguments that were posted. An empty control counts as not answered.
-pub(super) fn read(declared: &Object, posted: &Posted, clock: &Clock) -> Object {
+pub(super) fn read(declared: &Object, posted: &FormData, clock: &Clock) -> Object {
     let mut budget = Budget::default();
     let value = |(name, source): (&str, &Value)| {
         Some((name.to_owned(), answer(name, &declaration(name, source), posted, clock, &mut budget).value?))
@@ -165,8 +165,8 @@ pub(super) fn read(declared: &Object, posted: &Posted, clock: &Clock) -> Object 
 }
 
 /// What the form sends if it shows these values and nobody changes them.
-pub(super) fn posted(declared: &Object, values: &Object, clock: &Clock) -> Posted {
-    let (zone, mut posted) = (clock.zone(), Posted::default());
+pub(super) fn posted(declared: &Object, values: &Object, clock: &Clock) -> FormData {
+    let (zone, mut posted) = (clock.zone(), FormData::default());
     for (name, source) in declared.iter() {
         let (declared, Some(value)) = (declaration(name, source), values.get(name)) else { continue };
         let items = if declared.kind == FieldType::List { value.as_array() } else { None };
@@ -192,7 +192,7 @@ pub(super) fn posted(declared: &Object, values: &Object, clock: &Clock) -> Poste
 }
 
 /// Removes the answers to the fields of `old` that `new` does not ask for in the same way. Returns their labels and texts.
-pub(super) fn take_outdated(old: &Object, new: &Object, posted: &mut Posted) -> Vec<(String, String)> {
+pub(super) fn take_outdated(old: &Object, new: &Object, posted: &mut FormData) -> Vec<(String, String)> {
     let mut taken = Vec::new();
     for (name, source) in old.iter() {
         let before = declaration(name, source);
@@ -209,7 +209,7 @@ pub(super) fn take_outdated(old: &Object, new: &Object, posted: &mut Posted) -> 
     taken
 }
 
-fn rows((name, clock): (&str, &Clock), declared: &Declared, id: &str, answer: &Answer, adds_row: bool) -> Control {
+fn rows((name, clock): (&str, &Clock), declared: &FieldSpec, id: &str, answer: &Answer, adds_row: bool) -> Control {
     let has_columns = answer.has_columns;
     let item = declared.item();
     let input = |row: &str, column: usize, value: String| {
@@ -237,7 +237,7 @@ fn rows((name, clock): (&str, &Clock), declared: &Declared, id: &str, answer: &A
 }
 
 impl Input {
-    fn new(id: &str, name: &str, label: &str, declared: &Declared, value: String) -> Self {
+    fn new(id: &str, name: &str, label: &str, declared: &FieldSpec, value: String) -> Self {
         let mut choices: Vec<(String, String)> = if declared.kind == FieldType::Boolean && declared.choices.is_empty() {
             vec![("true".to_owned(), "Yes".to_owned()), ("false".to_owned(), "No".to_owned())]
         } else {

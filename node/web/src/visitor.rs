@@ -8,7 +8,7 @@ use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
 use axum::http::{Method, header};
 use quorate_http::http::bearer::UNKNOWN_LENGTH;
-use quorate_http::http::rate_limit::Turn;
+use quorate_http::http::rate_limit::RequestPermit;
 use quorate_model::view::Locale;
 use quorate_proto::{Caller, Refusal};
 use quorate_service::operations::{Auditor, Human, Inspector, Operations, Operator, Owner, Publisher, Viewer};
@@ -37,7 +37,7 @@ pub(super) struct Visitor {
     /// The processes that the person owns, for links and buttons. Empty for operators, and if they are not known.
     owned: BTreeSet<String>,
     operations: Arc<Operations>,
-    _turn: Turn,
+    _turn: RequestPermit,
 }
 
 impl FromRequestParts<Arc<Web>> for Visitor {

@@ -5,7 +5,7 @@ use agentprocess::json::parse;
 use quorate_model::bindings::{self, BindingsFile, Context};
 use quorate_proto::shard::Submission;
 use quorate_proto::tools::{CallOutcome, ToolCall, Try};
-use quorate_statemachine::shard::backtest::trial::{Begun, Draft, Trial};
+use quorate_statemachine::shard::backtest::trial::{Draft, Trial, TrialCall};
 use quorate_statemachine::shard::rows::Definition;
 use serde_json::{Value, json};
 
@@ -23,7 +23,9 @@ pub fn check(policy: &Policy, run: &str, data: &Value, orders: &[Order], route: 
         let arguments = exact(&order.arguments(previous)).as_object().cloned().expect("an object");
         let call = ToolCall { tool: TOOL.to_owned(), arguments, hashed: [].into() };
         let begun = trial.begin_call(&call, Try { number: 1, is_program: false }, CallOutcome::Done);
-        let Ok(Begun::Proposed(action)) = begun else { violated!("a backtest of {run} does not propose {order:?}") };
+        let Ok(TrialCall::Proposed(action)) = begun else {
+            violated!("a backtest of {run} does not propose {order:?}")
+        };
         previous = Some(action);
     }
     let is_accepted = |route: &&str| {

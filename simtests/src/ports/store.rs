@@ -12,7 +12,7 @@ use object_store::{
     PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
 };
 use quorate_env::object_storage::OpenStore;
-use quorate_service::backup::Seal;
+use quorate_service::backup::BackupCipher;
 
 use super::services::{SILENCE_MS, Service};
 use super::troubles::{Symptom, Trouble};
@@ -22,8 +22,8 @@ use crate::world::{sleep_ms, world};
 pub const URL: &str = "s3://backup";
 pub const URLS: [&str; 3] = [URL, "s3://second", "s3://third"];
 
-pub fn seal() -> Arc<Seal> {
-    Arc::new(Seal::new(Some("the secret of the simulated backup")))
+pub fn seal() -> Arc<BackupCipher> {
+    Arc::new(BackupCipher::new(Some("the secret of the simulated backup")))
 }
 
 pub fn objects(url: &'static str) -> Arc<InMemory> {

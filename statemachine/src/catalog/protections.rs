@@ -25,7 +25,7 @@ use crate::undone::{Repeat, UndoneItem, UndoneKind, UndoneList};
 const BY: &str = "restore";
 
 /// Combines the restored bindings of a process with later ones, given its latest version. Also returns a line for each change.
-pub type Stricter = fn(&Bindings, &Bindings, u32) -> (Bindings, Vec<String>);
+pub type StricterBindingsFn = fn(&Bindings, &Bindings, u32) -> (Bindings, Vec<String>);
 
 fn run(store: &mut dyn Store, command: &CatalogCommand) -> Result<(), Fatal> {
     let at = read::clock(store)?;
@@ -37,7 +37,7 @@ pub fn apply_again(
     store: &mut dyn Store,
     later: &dyn Read,
     acts: &Divergence,
-    stricter: Stricter,
+    stricter: StricterBindingsFn,
     list: &mut UndoneList,
 ) -> Result<(), Fatal> {
     let mut add =

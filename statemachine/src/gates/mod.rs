@@ -18,7 +18,7 @@ use quorate_proto::controls::{Gates, NEEDS_MAX, Need};
 
 pub use proof::{Bypass, Proof, prove};
 pub use unchecked::unchecked_routes;
-pub use ways::Ways;
+pub use ways::OpenRoutes;
 
 /// A set of needs, with one bit for each in the order of [`Graph::needs`].
 pub type Needs = u16;
@@ -59,7 +59,7 @@ impl<'a> Graph<'a> {
         self
     }
 
-    /// Where each route of a step leads. A join leads to the next branch: see [`Ways::new`] for `current`.
+    /// Where each route of a step leads. A join leads to the next branch: see [`OpenRoutes::new`] for `current`.
     fn next(&self, step: StepIndex, current: &[StepIndex]) -> Vec<StepIndex> {
         let is_current = current.first().is_some_and(|first| self.parallel(*first) == self.parallel(step));
         let joined = self.after_branch(step, if is_current { current } else { self.branches(step) });

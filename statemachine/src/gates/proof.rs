@@ -10,7 +10,7 @@ use agentprocess::{Process, StepIndex, StepKind, Target};
 use quorate_proto::controls::{Gates, Need};
 
 use super::subsets::Subsets;
-use super::{Graph, Needs, Ways, following};
+use super::{Graph, Needs, OpenRoutes, following};
 
 /// A path to a gated step without an approval that it needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,7 +72,7 @@ pub fn prove(process: &Process, gates: &Gates) -> Proof {
     };
     let mut cases = BTreeSet::from([void(&|_| false)]);
     cases.extend(graph.needs.iter().map(|(_, one)| void(&|need| need.condition == one.condition)));
-    let ways = Ways::new(&graph, &[]);
+    let ways = OpenRoutes::new(&graph, &[]);
     let mut nodes: Vec<_> = (0..process.steps.len()).map(|step| Node::new(&graph, step)).collect();
     for void in cases.into_iter().rev() {
         if let Some(bypass) = play(&graph, &ways, void, &mut nodes) {
@@ -88,7 +88,7 @@ pub fn prove(process: &Process, gates: &Gates) -> Proof {
 }
 
 /// Plays all runs, the shortest first.
-fn play(graph: &Graph<'_>, ways: &Ways<'_>, void: Needs, nodes: &mut [Node]) -> Option<Bypass> {
+fn play(graph: &Graph<'_>, ways: &OpenRoutes<'_>, void: Needs, nodes: &mut [Node]) -> Option<Bypass> {
     let mut seen = vec![Subsets::none(graph.needs.len()); nodes.len()];
     seen[0].insert(void);
     let mut states = vec![State { step: 0, met: void, previous: 0 }];

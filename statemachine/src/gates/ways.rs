@@ -10,7 +10,7 @@ use agentprocess::{StepIndex, StepKind};
 use super::subsets::Subsets;
 use super::{Graph, Needs};
 
-pub struct Ways<'a> {
+pub struct OpenRoutes<'a> {
     graph: &'a Graph<'a>,
     /// The targets of each step's routes, by step.
     next: Vec<Vec<StepIndex>>,
@@ -20,7 +20,7 @@ pub struct Ways<'a> {
     open: Vec<Subsets>,
 }
 
-impl<'a> Ways<'a> {
+impl<'a> OpenRoutes<'a> {
     /// For a run inside a parallel step, `current` has the open step of each branch that has not joined.
     pub fn new(graph: &'a Graph<'a>, current: &[StepIndex]) -> Self {
         let steps = &graph.process.steps;

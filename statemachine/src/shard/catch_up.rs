@@ -78,6 +78,6 @@ fn notify_overdue(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
     details.set("due", state.due.map(|due| due.to_string()));
     change.notify("step_overdue", step, receivers.clone(), details);
     let receivers = change.with_owners(receivers)?;
-    change.tell("step_overdue", step, receivers);
+    change.queue_notice("step_overdue", step, receivers);
     Ok(())
 }

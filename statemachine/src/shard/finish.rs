@@ -25,7 +25,7 @@ pub fn finish(mut change: Change, by: &str) -> Result<WriteBatch, Fatal> {
         change.before = Some(before);
     }
     for (step, receivers) in reminders::new_items(change.before.as_ref(), &change.head) {
-        change.tell("work_opened", step, receivers);
+        change.queue_notice("work_opened", step, receivers);
     }
     let terms = super::call_index::arguments::update(&mut change)?;
     let mut writes = std::mem::take(&mut change.rows);

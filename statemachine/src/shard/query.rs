@@ -6,7 +6,7 @@ use quorate_proto::shard::FileCheck;
 use quorate_proto::{Caller, FileId, FileInfo, FilePart, Query, QueryAnswer};
 use sha2::{Digest, Sha256};
 
-use super::access::{self, Sight};
+use super::access::{self, RunVisibility};
 use super::deletion::retention;
 use super::lists::search::Search;
 use super::lists::{cases, list, search};
@@ -31,7 +31,7 @@ pub(super) fn answer_within(
     definitions: &Definitions,
     at: Timestamp,
     query: &Query,
-    sight: Option<&Sight>,
+    sight: Option<&RunVisibility>,
     reader: Option<&Caller>,
 ) -> Result<QueryAnswer, Fatal> {
     Ok(match query {

@@ -23,7 +23,7 @@ pub use super::people::closed_item::closed_item;
 pub use super::steps::work::work_page;
 pub use super::storage::read::*;
 pub use super::storage::rows::{FileRow, InstalledVersion, RequestRow};
-pub use super::submission::material::{Material, material};
+pub use super::submission::material::{EvaluationInput, material};
 pub use super::submission::submit_checks::{can_complete, candidate_evidence, is_assigned, is_current_claim};
 
 /// A run's version, revision and end.

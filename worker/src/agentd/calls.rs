@@ -16,7 +16,7 @@ use crate::child::Children;
 use crate::exact;
 use crate::model::ONLY_PROPOSES;
 use crate::replies::{self, error, of_called};
-use crate::tools::{CallResult, Called, Caller, Connections, Outcome, Recorded, Tool};
+use crate::tools::{CallReply, CallResult, Caller, Connections, Outcome, Recorded, Tool};
 
 pub struct Calls<'a> {
     caller: &'a Caller<'a>,
@@ -44,12 +44,12 @@ impl<'a> Calls<'a> {
         }
         let mut servers = super::without_tools(toolbox).map_err(|error| Failure::ToolsDown(format!("{error:#}")))?;
         for (path, tool) in tools {
-            if rules.withhold(&tool) || !(caller.may_reach(&path) || rules.propose(&path)) {
+            if rules.withhold(&tool) || !(caller.may_reach(&path) || rules.requires_proposal(&path)) {
                 continue;
             }
             let mut definition = tool.definition.clone();
             definition.input_schema = rules.schema(&tool).into();
-            if rules.propose(&path) {
+            if rules.requires_proposal(&path) {
                 let description = definition.description.unwrap_or_default();
                 definition.description = Some(format!("{description}\n\n{ONLY_PROPOSES}").trim().to_owned().into());
                 definition.output_schema = None;
@@ -86,21 +86,21 @@ impl<'a> Calls<'a> {
         children.progress.report(&format!("calling {path}"));
         let identity = (path.to_owned(), exact::sorted(arguments.clone()));
         let called = self.connections.call(&tool, arguments, caller, children).await?;
-        let is_recorded = matches!(called, Called::Recorded(_));
+        let is_recorded = matches!(called, CallReply::Recorded(_));
         let result = match called {
-            Called::Made(result) if caller.rules.need_permission(&tool) => result,
-            Called::Recorded(Recorded { result, .. }) => {
+            CallReply::Made(result) if caller.rules.need_permission(&tool) => result,
+            CallReply::Recorded(Recorded { result, .. }) => {
                 children.progress.log(&format!("the call of {path} is a repeat, and gets the recorded result"));
                 result
             }
-            Called::Proposed(proposed) => {
+            CallReply::Proposed(proposed) => {
                 children.progress.log(&format!("the call of {path} is proposed as action {}", proposed.action));
                 if *self.first_keys.entry(identity).or_insert_with(|| key.clone()) != key {
                     return Ok(second_call(path, &format!("It is action {}.", proposed.action)));
                 }
                 return Ok(CallToolResult::structured(json!(proposed)));
             }
-            Called::Made(_) | Called::Refused(_) | Called::Replayed(_) => return Ok(of_called(called)),
+            CallReply::Made(_) | CallReply::Refused(_) | CallReply::Replayed(_) => return Ok(of_called(called)),
         };
         if result.outcome != Outcome::Done {
             self.failed = Some(path.to_owned()).filter(|_| !caller.rules.is_repeatable(path));

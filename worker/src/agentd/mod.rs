@@ -100,7 +100,7 @@ impl Agentd {
 
     /// Proposals end with their claim. A workflow that resumes in another claim would not make them again.
     pub fn may_resume(caller: &Caller<'_>) -> bool {
-        !caller.toolbox.offered.iter().any(|tool| caller.rules.propose(&tool.path()))
+        !caller.toolbox.offered.iter().any(|tool| caller.rules.requires_proposal(&tool.path()))
     }
 
     /// A failure is not tried again: a workflow declares its own retries.

@@ -39,7 +39,7 @@ struct Entry {
 }
 
 #[derive(Default)]
-pub struct Accepted {
+pub struct AcceptedTools {
     /// The tools, by the name that agents use.
     pub tools: BTreeMap<String, Tool>,
     /// The instructions of each tool server, by its name.
@@ -64,7 +64,7 @@ pub fn changes(old: &Tool, new: &Tool) -> Vec<(&'static str, Value, Value)> {
     changed.map(|part| (part, old[part].clone(), new[part].clone())).collect()
 }
 
-impl Accepted {
+impl AcceptedTools {
     /// Reads the file of accepted tools, or returns `None` if it does not exist.
     pub fn read(file: &Path) -> anyhow::Result<Option<Self>> {
         let text = match std::fs::read_to_string(file) {

@@ -17,7 +17,7 @@ use super::{Gateway, stored_answer};
 use crate::answer::Failure;
 use crate::replies;
 use crate::server::{CALL_TIMEOUT, CallError, invalid_result, request_id};
-use crate::tools::{CallResult, Caller, Holder, Journal, OpenAction, Outcome, Place, Request, Rules, Tool};
+use crate::tools::{CallOrigin, CallResult, Caller, Holder, Journal, OpenAction, Outcome, Request, Rules, Tool};
 
 /// How long the gateway tries to record the beginning or the outcome of a call. Without the outcome, a person has to find it out.
 const RECORD_TIMEOUT: Duration = Duration::from_mins(10);
@@ -28,7 +28,7 @@ pub struct Claim<'a> {
     gateway: &'a Gateway,
     /// The agent that holds the claim, or `None` for the gateway's own claim.
     agent: Option<&'a Agent>,
-    pub place: Place,
+    pub place: CallOrigin,
     pub process: String,
     /// The identity id of its agent. A cluster of 0.4.0 leaves it empty.
     pub holder: String,
@@ -60,7 +60,7 @@ impl<'a> Claim<'a> {
     pub async fn open(gateway: &'a Gateway, agent: Option<&'a Agent>, token: &str) -> Result<Self, CallError> {
         let (found, lease) = look_up(gateway, agent, token).await?;
         let CurrentClaim { run_id: run, process, step_id: step, mode, agent: holder, tools, .. } = found;
-        let place = Place { key: format!("{run}-{step}"), run, step, mode };
+        let place = CallOrigin { key: format!("{run}-{step}"), run, step, mode };
         Ok(Self {
             gateway,
             agent,

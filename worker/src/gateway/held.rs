@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::cluster::{Agent, SHORT_TIMEOUT};
 use super::held_call::{HeldCall, Repeat, State};
-use super::holding::{Holding, refusal};
+use super::holding::{HoldAttempt, refusal};
 use super::pool::Slot;
 use super::session_log::SessionLog;
 use super::sessions::Session;
@@ -22,7 +22,7 @@ use super::{ANSWER_TIMEOUT, Gateway, progress, tasks};
 use crate::exact;
 use crate::replies;
 use crate::server::CallError;
-use crate::tools::{Outcome, Purpose, Tool, key_argument, schema};
+use crate::tools::{Outcome, Tool, ValidationPurpose, key_argument, schema};
 use crate::views;
 
 /// The cluster's limit for an action.
@@ -93,7 +93,8 @@ impl Gateway {
 
         let key_argument = checked.key_argument.as_str();
         key_argument.inspect(|pointer| key_argument::clear(&mut arguments, pointer));
-        let mismatch = schema::mismatch(&tool.definition.input_schema, &arguments, key_argument, Purpose::Proposal);
+        let mismatch =
+            schema::mismatch(&tool.definition.input_schema, &arguments, key_argument, ValidationPurpose::Proposal);
         if let Some(reason) = mismatch.or_else(|| self.pool.check_unchanged(tool).err()) {
             return refuse(&replies::without_step(&reason));
         }
@@ -122,8 +123,17 @@ impl Gateway {
             Err(reason) => return refuse(&reason),
         };
         let again = options.again.as_deref();
-        let holding =
-            Holding { gateway: self, agent, process, tool, inputs, again, session, checked: &checked, asked_at: start };
+        let holding = HoldAttempt {
+            gateway: self,
+            agent,
+            process,
+            tool,
+            inputs,
+            again,
+            session,
+            checked: &checked,
+            asked_at: start,
+        };
         let (call, repeat) =
             match timeout(ANSWER_TIMEOUT.saturating_sub(start.elapsed()), Box::pin(holding.find_or_start())).await {
                 Ok(Ok(found)) => found,

@@ -37,7 +37,7 @@ const PAGES_MAX: usize = 2;
 const CORRECTED_MAX: usize = 10;
 
 /// One request to hold a call.
-pub struct Holding<'a> {
+pub struct HoldAttempt<'a> {
     pub gateway: &'a Gateway,
     pub agent: &'a Agent,
     pub process: &'a str,
@@ -53,7 +53,7 @@ pub struct Holding<'a> {
 
 /// What a request means, given the last call with the same tool and arguments.
 #[derive(Clone, Copy, PartialEq)]
-enum Meaning {
+enum RequestKind {
     Repeat(Repeat),
     New,
     /// The call may double an effect, so it needs the approval whatever the rules say.
@@ -76,7 +76,7 @@ fn is_reordered(one: &Value, other: &Value) -> bool {
     one.zip(other).any(|(one, other)| is_reordered(one, other))
 }
 
-impl Holding<'_> {
+impl HoldAttempt<'_> {
     pub async fn find_or_start(&self) -> Result<(HeldCall, Repeat), CallError> {
         let agent = &self.inputs.agent;
         let history = History {
@@ -90,8 +90,8 @@ impl Holding<'_> {
             // In this order, `last` is never older than a run of the same call in `latest`.
             let latest = history.latest(PAGES_MAX, |call| self.is_other_write(call)).await?;
             let last = self.last().await?;
-            let meaning = last.as_ref().map_or(Meaning::New, |last| self.meaning(last, &latest));
-            if let (Some(last), Meaning::Repeat(repeat)) = (&last, meaning) {
+            let meaning = last.as_ref().map_or(RequestKind::New, |last| self.meaning(last, &latest));
+            if let (Some(last), RequestKind::Repeat(repeat)) = (&last, meaning) {
                 return Ok((last.clone(), repeat));
             }
             rounds_left -= 1;
@@ -119,9 +119,9 @@ impl Holding<'_> {
         self.inputs.digest != call.inputs.digest && call.may_have_effect()
     }
 
-    fn meaning(&self, last: &HeldCall, latest: &[Listed]) -> Meaning {
+    fn meaning(&self, last: &HeldCall, latest: &[Listed]) -> RequestKind {
         if !self.is_recent(last) {
-            return if self.again.is_some() { Meaning::SecondCall } else { Meaning::New };
+            return if self.again.is_some() { RequestKind::SecondCall } else { RequestKind::New };
         }
         let destinations = last.inputs().destination.as_ref().zip(self.inputs.destination.as_ref());
         let has_moved = destinations.is_some_and(|(earlier, own)| earlier != own);
@@ -129,24 +129,24 @@ impl Holding<'_> {
             || self.again == Some(last.id())
             || last.is_stranded(self.session.as_ref().map(|own| own.id.as_str()))
         {
-            return Meaning::SecondCall;
+            return RequestKind::SecondCall;
         }
         let is_open = last.state().is_open();
         if is_open
             && self.again.is_none()
             && is_reordered(&last.arguments(), &views::to_value(self.inputs.arguments.clone()))
         {
-            return Meaning::Repeat(Repeat::Reordered);
+            return RequestKind::Repeat(Repeat::Reordered);
         }
         // A write to any server counts: after a new file, `git add .` has a new effect.
         let has_come_between = |call: &Listed| call.order() > last.order() && self.is_other_write(call);
         // With an older id in `quorate_again`, it is the retry of a second call.
         if self.again.is_some() || !latest.iter().any(has_come_between) {
-            Meaning::Repeat(Repeat::Retry)
+            RequestKind::Repeat(Repeat::Retry)
         } else if is_open && !self.tool.says_it_is_idempotent() {
-            Meaning::Repeat(Repeat::Ambiguous)
+            RequestKind::Repeat(Repeat::Ambiguous)
         } else {
-            Meaning::SecondCall
+            RequestKind::SecondCall
         }
     }
 
@@ -204,7 +204,12 @@ impl Holding<'_> {
         Ok(())
     }
 
-    async fn start(&self, last: Option<&HeldCall>, meaning: Meaning, latest: &[Listed]) -> Result<HeldCall, CallError> {
+    async fn start(
+        &self,
+        last: Option<&HeldCall>,
+        meaning: RequestKind,
+        latest: &[Listed],
+    ) -> Result<HeldCall, CallError> {
         let mut inputs = self.inputs.clone();
         self.bind_to_session(&mut inputs).await?;
         let corrected = Box::pin(self.corrected_to_same(latest)).await?;
@@ -226,7 +231,7 @@ impl Holding<'_> {
             earlier.push(self.gateway.held_call(self.agent, &previous.run.id).await?.as_predecessor());
         }
         inputs.earlier = earlier.join("\n");
-        inputs.again = meaning == Meaning::SecondCall || corrected.is_some();
+        inputs.again = meaning == RequestKind::SecondCall || corrected.is_some();
         if self.checked.has_input(HeldCallInputs::POSITION) {
             inputs.position = Listed::position_after(latest.first());
         }

@@ -13,7 +13,7 @@ use super::{ANSWER_TIMEOUT, Gateway};
 use crate::answer::Failure;
 use crate::exact;
 use crate::replies;
-use crate::tools::{Call, CallResult, Called, Caller, Holder, OpenAction, Outcome, Tool};
+use crate::tools::{Call, CallReply, CallResult, Caller, Holder, OpenAction, Outcome, Tool};
 
 /// The pause between two checks of a call that another request is making.
 const RUNNING_PAUSE: Duration = Duration::from_millis(250);
@@ -106,12 +106,12 @@ impl Gateway {
         tool: &Tool,
         arguments: Value,
         was_sent: &AtomicBool,
-    ) -> Result<Called, Failure> {
+    ) -> Result<CallReply, Failure> {
         let (path, rules) = (tool.path(), &caller.rules);
         self.pool.check_unchanged(tool).map_err(Failure::temporary)?;
         let session = self.pool.session_of(&claim.holder, tool).map_err(Failure::temporary)?;
         // A proposal or a refusal needs no tool server.
-        let slot = if rules.propose(&path) || rules.withhold(tool) || !caller.may_reach(&path) {
+        let slot = if rules.requires_proposal(&path) || rules.withhold(tool) || !caller.may_reach(&path) {
             None
         } else {
             Some(self.pool.reserve(tool, session.as_deref()).await.map_err(Failure::temporary)?)
@@ -137,12 +137,12 @@ impl Gateway {
     }
 
     /// The pool counts the calls that reach a tool.
-    fn count_unsent(&self, tool: &Tool, called: &Called) {
+    fn count_unsent(&self, tool: &Tool, called: &CallReply) {
         match called {
-            Called::Recorded(_) => self.metrics.count_call(&tool.server, "repeated"),
-            Called::Proposed(_) => self.metrics.count_call(&tool.server, "proposed"),
-            Called::Refused(_) => self.metrics.count_call(&tool.server, "refused"),
-            Called::Made(_) | Called::Replayed(_) => (),
+            CallReply::Recorded(_) => self.metrics.count_call(&tool.server, "repeated"),
+            CallReply::Proposed(_) => self.metrics.count_call(&tool.server, "proposed"),
+            CallReply::Refused(_) => self.metrics.count_call(&tool.server, "refused"),
+            CallReply::Made(_) | CallReply::Replayed(_) => (),
         }
     }
 

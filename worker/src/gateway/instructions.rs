@@ -1,6 +1,6 @@
 //! The instructions that an agent gets when it connects.
 
-use super::accepted::Accepted;
+use super::accepted::AcceptedTools;
 
 const ABOUT_CALLS: &str = "You are connected through a gateway, which has the company's tools. Their names have two underscores. \
     If an answer says “Not done yet”, the call has not happened: follow that answer, and do not look for another way to the same effect.";
@@ -10,7 +10,7 @@ const ABOUT_CLAIMS: &str =
 const READ_CHARS_MAX: usize = 4096;
 
 /// `about_steps` is the text of the cluster, if the agent gets the tools of the protocol.
-pub fn text(accepted: &Accepted, about_steps: Option<&str>) -> String {
+pub fn text(accepted: &AcceptedTools, about_steps: Option<&str>) -> String {
     let mut parts = vec![ABOUT_CALLS.to_owned()];
     for (server, text) in &accepted.instructions {
         parts.push(format!("About the tools of {server}:\n{text}"));
@@ -19,7 +19,7 @@ pub fn text(accepted: &Accepted, about_steps: Option<&str>) -> String {
     parts.join("\n\n")
 }
 
-pub fn warning(accepted: &Accepted) -> Option<String> {
+pub fn warning(accepted: &AcceptedTools) -> Option<String> {
     let count = text(accepted, None).chars().count();
     (count > READ_CHARS_MAX).then(|| {
         format!(

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::accepted;
 use super::metrics::{Metrics, of_server};
-use super::sessions::{Connected, Sessions};
+use super::sessions::{ServerConnection, Sessions};
 use crate::child::Children;
 use crate::log::log;
 use crate::tools::{Tool, ToolServer, Toolbox};
@@ -51,7 +51,7 @@ pub struct Link {
 #[derive(Clone)]
 pub enum State {
     Connecting,
-    Up(Arc<Connected>),
+    Up(Arc<ServerConnection>),
     Down(String),
 }
 
@@ -149,12 +149,12 @@ impl Link {
         }
     }
 
-    pub async fn connect(&self, server: Arc<ToolServer>) -> anyhow::Result<Arc<Connected>> {
+    pub async fn connect(&self, server: Arc<ToolServer>) -> anyhow::Result<Arc<ServerConnection>> {
         let connected = server.connect(&self.children).await;
         self.needs_login.store(connected.as_ref().is_err_and(transport::is_login_error), Ordering::Relaxed);
         let (connection, tools) = connected.map_err(|error| anyhow!(server.explain(&error)))?;
         self.may_keep_state.store(server.may_keep_state(), Ordering::Relaxed);
-        Ok(Arc::new(Connected::new(server, connection, self.changed(&tools))))
+        Ok(Arc::new(ServerConnection::new(server, connection, self.changed(&tools))))
     }
 
     /// Connects, and returns when a new connection is needed.
@@ -179,7 +179,7 @@ impl Link {
         Ok(())
     }
 
-    async fn keep_comparing(&self, main: &Connected) {
+    async fn keep_comparing(&self, main: &ServerConnection) {
         loop {
             let _ =
                 tokio::join!(sleep(SHORTEST_COMPARE_INTERVAL), timeout(COMPARE_INTERVAL, self.call_failed.notified()));
@@ -203,8 +203,8 @@ impl Link {
     }
 
     /// Returns false if the server does not list its tools, or if the file has other settings for it, such as a new key.
-    async fn compare(&self, connected: &Connected) -> bool {
-        let Connected { server, connection, .. } = connected;
+    async fn compare(&self, connected: &ServerConnection) -> bool {
+        let ServerConnection { server, connection, .. } = connected;
         // A file that is invalid for a moment is no reason to give up a connection.
         if self.toolbox.server(&self.name).is_ok_and(|now| now.is_none_or(|now| !Arc::ptr_eq(&now, server))) {
             connected.mark_lost();

@@ -54,7 +54,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use uuid::Uuid;
 
-use self::accepted::Accepted;
+use self::accepted::AcceptedTools;
 use self::admission::Admission;
 pub use self::args::GatewayArgs;
 use self::cluster::Cluster;
@@ -79,7 +79,7 @@ pub struct Gateway {
     /// The gateway's public URL, without `/mcp`.
     public_url: String,
     cluster: Cluster,
-    accepted: Accepted,
+    accepted: AcceptedTools,
     toolbox: Arc<Toolbox>,
     pool: Pool,
     admission: Admission,
@@ -157,10 +157,10 @@ impl Gateway {
 }
 
 /// The accepted tools of the servers that are turned on. Fails if the settings of such a server can never work.
-fn usable_tools(config: &Path, toolbox: &Toolbox) -> anyhow::Result<Accepted> {
+fn usable_tools(config: &Path, toolbox: &Toolbox) -> anyhow::Result<AcceptedTools> {
     let file = accepted::file_of(config);
     let accept = format!("quorate gateway accept --mcp-config {}", config.display());
-    let mut accepted = Accepted::read(&file)?
+    let mut accepted = AcceptedTools::read(&file)?
         .with_context(|| format!("no tool is accepted yet, since {} is missing; run: {accept}", file.display()))?;
     let in_entry = |name: &str| format!("cannot use --mcp-config {}: {name}", config.display());
     for (name, mistake) in toolbox.left_out() {

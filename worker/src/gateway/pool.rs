@@ -13,10 +13,10 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::accepted::Accepted;
+use super::accepted::AcceptedTools;
 use super::link::{Link, State};
 use super::metrics::{Metrics, of_server};
-use super::sessions::{Connected, Session};
+use super::sessions::{ServerConnection, Session};
 use crate::log::log;
 use crate::tools::{CallResult, Connection, Liveness, Outcome, ProgressSender, Tool, Toolbox};
 
@@ -36,11 +36,11 @@ pub struct Pool {
 /// The right to send calls on a connection, one at a time.
 pub struct Slot<'a> {
     link: &'a Link,
-    connected: Arc<Connected>,
+    connected: Arc<ServerConnection>,
     _permit: SemaphorePermit<'a>,
 }
 
-fn check_unchanged(connected: &Connected, tool: &Tool) -> Result<(), String> {
+fn check_unchanged(connected: &ServerConnection, tool: &Tool) -> Result<(), String> {
     let path = tool.path();
     if connected.changed().contains(&path) {
         return Err(format!("The tool {path} has changed. An owner must accept it with quorate gateway accept."));
@@ -48,7 +48,7 @@ fn check_unchanged(connected: &Connected, tool: &Tool) -> Result<(), String> {
     Ok(())
 }
 
-async fn main_connection(link: &Link) -> Result<Arc<Connected>, String> {
+async fn main_connection(link: &Link) -> Result<Arc<ServerConnection>, String> {
     let mut states = link.state.subscribe();
     drop(timeout(RESERVE_TIMEOUT, states.wait_for(|state| !matches!(state, State::Connecting))).await);
     let state = link.state.borrow().clone();
@@ -64,7 +64,7 @@ async fn main_connection(link: &Link) -> Result<Arc<Connected>, String> {
     }
 }
 
-async fn unused_connection(link: &Link) -> Result<Arc<Connected>, String> {
+async fn unused_connection(link: &Link) -> Result<Arc<ServerConnection>, String> {
     let main = main_connection(link).await?;
     if main.mark_used() && !main.has_ended() {
         return Ok(main);
@@ -78,7 +78,7 @@ async fn unused_connection(link: &Link) -> Result<Arc<Connected>, String> {
 
 /// Each error is a sentence for the agent.
 impl Pool {
-    pub fn start(toolbox: &Arc<Toolbox>, accepted: &Accepted, calls_max: u16, metrics: &Arc<Metrics>) -> Self {
+    pub fn start(toolbox: &Arc<Toolbox>, accepted: &AcceptedTools, calls_max: u16, metrics: &Arc<Metrics>) -> Self {
         let (stop, tasks, mut links) = (CancellationToken::new(), TaskTracker::new(), BTreeMap::new());
         for name in accepted.tools.values().map(|tool| &tool.server).collect::<BTreeSet<_>>() {
             let tools = accepted.tools.values().filter(|tool| tool.server == *name).cloned().collect();

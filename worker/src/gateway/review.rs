@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
-use super::accepted::{self, Accepted};
+use super::accepted::{self, AcceptedTools};
 use super::instructions;
 use crate::log::shorten;
 use crate::tools::{Tool, schema};
@@ -107,7 +107,7 @@ pub fn print(line: &str) {
 }
 
 /// One line for each prompt, resource and template.
-fn content_lines(accepted: &Accepted) -> BTreeSet<String> {
+fn content_lines(accepted: &AcceptedTools) -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
     for (server, content) in &accepted.content {
         lines.extend(content.prompts.iter().map(|item| format!("prompt of {server}: {}", json!(item))));
@@ -117,7 +117,7 @@ fn content_lines(accepted: &Accepted) -> BTreeSet<String> {
     lines
 }
 
-fn print_content_changes(old: &Accepted, new: &Accepted) -> usize {
+fn print_content_changes(old: &AcceptedTools, new: &AcceptedTools) -> usize {
     let old = content_lines(old);
     let new = content_lines(new);
     let mut count = 0;
@@ -130,7 +130,7 @@ fn print_content_changes(old: &Accepted, new: &Accepted) -> usize {
 }
 
 /// Prints how the tools have changed, and returns the number of differences.
-pub fn print_changes(old: &Accepted, new: &Accepted) -> usize {
+pub fn print_changes(old: &AcceptedTools, new: &AcceptedTools) -> usize {
     let mut count = 0;
     for (name, tool) in &new.tools {
         let kind = kind_of(tool);

@@ -27,7 +27,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// A connection, and what is known about it.
-pub struct Connected {
+pub struct ServerConnection {
     pub server: Arc<ToolServer>,
     pub connection: Connection,
     /// The paths of the accepted tools that have changed or are gone.
@@ -36,7 +36,7 @@ pub struct Connected {
     is_lost: AtomicBool,
 }
 
-impl Connected {
+impl ServerConnection {
     pub fn new(server: Arc<ToolServer>, connection: Connection, changed: BTreeSet<String>) -> Self {
         Self { server, connection, changed: changed.into(), is_used: false.into(), is_lost: false.into() }
     }
@@ -62,19 +62,19 @@ impl Connected {
 pub struct Session {
     pub id: String,
     /// The session's connection, made by the first call that is sent.
-    pub connected: OnceCell<Arc<Connected>>,
+    pub connected: OnceCell<Arc<ServerConnection>>,
     /// Locked while the session is being recorded in the cluster.
     pub recording: tokio::sync::Mutex<()>,
     expires: Mutex<Instant>,
     has_held_calls: AtomicBool,
-    loss: Mutex<Loss>,
+    loss: Mutex<LostSessionState>,
     /// When a claim was told of a call in another session, by the request id of that call.
     warnings: Mutex<VecDeque<(String, Instant)>>,
 }
 
 /// What the agent knows about state that this session lacks.
 #[derive(Default)]
-struct Loss {
+struct LostSessionState {
     is_untold: bool,
     told_at: Option<Instant>,
 }

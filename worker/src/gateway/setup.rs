@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow, ensure};
 use futures_util::future::join_all;
 
-use super::accepted::{self, Accepted};
+use super::accepted::{self, AcceptedTools};
 use super::folder::FolderArgs;
 use super::review::{likely_secrets, only_reads, print, print_changes};
 use crate::child::Children;
@@ -71,8 +71,8 @@ async fn ask(toolbox: &Toolbox, name: &str, children: &Children) -> anyhow::Resu
 
 impl ToolServers {
     /// The accepted tools, and the present ones. Fails if a server with accepted tools does not work, since those would be removed.
-    async fn compare(&self) -> anyhow::Result<(Accepted, Accepted)> {
-        let old = Accepted::read(&accepted::file_of(&self.mcp_config))?.unwrap_or_default();
+    async fn compare(&self) -> anyhow::Result<(AcceptedTools, AcceptedTools)> {
+        let old = AcceptedTools::read(&accepted::file_of(&self.mcp_config))?.unwrap_or_default();
         let toolbox = Toolbox::of_file(&self.mcp_config, self.ca_file.as_deref(), Vec::new())?;
         eprintln!("Asking the servers of {} for their tools.", self.mcp_config.display());
         let names = toolbox.server_names()?;

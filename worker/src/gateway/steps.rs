@@ -19,13 +19,13 @@ use tokio::time::{Instant, sleep};
 use super::claim::Claim;
 use super::held_call::{APPROVE, CONTENT, DONE, MAKE, NOT_MADE, PROPOSE, REFUSED, RESULT, SESSION_RECORDED};
 use super::history::History;
-use super::turn::{NOTE_CHARS, Turn, waiting_note};
+use super::turn::{CallSequencer, NOTE_CHARS, waiting_note};
 use super::{Gateway, held, session_log, stored_answer};
 use crate::answer::Failure;
 use crate::log::{log, shorten};
 use crate::replies;
 use crate::server::{CALL_TIMEOUT, CallError, request_id};
-use crate::tools::{Call, CallResult, Called, Caller, Holder, Outcome};
+use crate::tools::{Call, CallReply, CallResult, Caller, Holder, Outcome};
 use crate::{verdict, views};
 
 /// Maximum number of concurrent steps. The limits of the tool servers apply, too.
@@ -189,7 +189,7 @@ impl Step<'_> {
             // Another replica may have been restarted with a newer list.
             return Err(Failure::temporary(format!("The gateway has no accepted tool {path}.")));
         };
-        if !self.caller.rules.propose(path) {
+        if !self.caller.rules.requires_proposal(path) {
             return Ok(Some(format!("The bindings have no rule for {path} in actions.")));
         }
         let mut tool = self.gateway.pool.locate(tool);
@@ -197,9 +197,10 @@ impl Step<'_> {
         tool.destination = self.inputs.destination.clone().or(tool.destination);
         let call = Call { tool: path, arguments, may_write: true, listed: Some(&tool) };
         match self.caller.call(call, async |_| CallResult::new(Outcome::NotMade, "")).await {
-            Ok(Called::Proposed(_)) => Ok(None),
-            Ok(Called::Refused(reason)) => Ok(Some(replies::without_step(&reason))),
-            Ok(Called::Made(_) | Called::Recorded(_) | Called::Replayed(_)) | Err(Failure::Temporary { .. }) => {
+            Ok(CallReply::Proposed(_)) => Ok(None),
+            Ok(CallReply::Refused(reason)) => Ok(Some(replies::without_step(&reason))),
+            Ok(CallReply::Made(_) | CallReply::Recorded(_) | CallReply::Replayed(_))
+            | Err(Failure::Temporary { .. }) => {
                 Ok(Some("By the present bindings, this call only reads. Make it again.".to_owned()))
             }
             Err(failure) => Err(failure),
@@ -216,7 +217,7 @@ impl Step<'_> {
     }
 
     async fn make(&self, taken: &ClaimAnswer) -> Result<&'static str, Failure> {
-        let turn = Turn { gateway: self.gateway, claim: self.claim, taken, inputs: self.inputs };
+        let turn = CallSequencer { gateway: self.gateway, claim: self.claim, taken, inputs: self.inputs };
         for action in &self.caller.open_actions() {
             Box::pin(turn.make(action, &self.caller)).await?;
         }

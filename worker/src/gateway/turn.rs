@@ -36,7 +36,7 @@ const SESSION_ENDED: &str = "The session of this call has ended. In another sess
     effect. The agent can ask for the call again.";
 const CHOICES: &str = "Returning the step makes this call anyway. To stop it, end the run as failed.";
 
-pub struct Turn<'a> {
+pub struct CallSequencer<'a> {
     pub gateway: &'a Gateway,
     pub claim: &'a Claim<'a>,
     /// The claim of the step `make`, as the cluster has given it.
@@ -45,7 +45,7 @@ pub struct Turn<'a> {
 }
 
 /// What the earlier calls mean for this one.
-enum Earlier {
+enum EarlierCallsState {
     Settled,
     Undecided(HeldCall),
     /// An earlier call has not succeeded as asked, and neither the agent nor a person knew that when they decided on this call.
@@ -60,7 +60,7 @@ fn try_later(error: &CallError) -> Failure {
     Failure::temporary(replies::sentence(error))
 }
 
-impl Turn<'_> {
+impl CallSequencer<'_> {
     pub async fn make(&self, action: &OpenAction, caller: &Caller<'_>) -> Result<(), Failure> {
         let start = Instant::now();
         if caller.rules.follow_settlement() {
@@ -134,9 +134,9 @@ impl Turn<'_> {
                 self.end_run(EXPIRED).await?;
             }
             match Box::pin(self.earlier(&own)).await.map_err(|error| try_later(&error))? {
-                Earlier::Settled => return Ok(()),
-                Earlier::Undecided(call) => self.wait_for(call).await?,
-                Earlier::Unsuccessful(call) => {
+                EarlierCallsState::Settled => return Ok(()),
+                EarlierCallsState::Undecided(call) => self.wait_for(call).await?,
+                EarlierCallsState::Unsuccessful(call) => {
                     return Err(Failure::Escalate(format!(
                         "This call may depend on one that has not succeeded as asked.\n{}\n{CHOICES}",
                         call.as_predecessor()
@@ -186,7 +186,7 @@ impl Turn<'_> {
         call.state().is_open() && !is_stranded
     }
 
-    async fn earlier(&self, own: &HeldCall) -> Result<Earlier, CallError> {
+    async fn earlier(&self, own: &HeldCall) -> Result<EarlierCallsState, CallError> {
         // 0.4.0 has promised that no server delays another. Its process has no positions.
         let spans_servers = own.order().position > 0;
         let is_earlier =
@@ -214,7 +214,7 @@ impl Turn<'_> {
             }
             let call = self.read(&listed.run.id).await?;
             if self.is_undecided(&call) {
-                return Ok(Earlier::Undecided(call));
+                return Ok(EarlierCallsState::Undecided(call));
             }
             let is_made = call.state() == State::Done;
             let is_as_asked = is_made && !call.decisions.is_corrected();
@@ -223,6 +223,6 @@ impl Turn<'_> {
             }
             is_accepted |= is_made;
         }
-        Ok(unsuccessful.map_or(Earlier::Settled, Earlier::Unsuccessful))
+        Ok(unsuccessful.map_or(EarlierCallsState::Settled, EarlierCallsState::Unsuccessful))
     }
 }

@@ -17,7 +17,7 @@ use crate::answer::{Answer, Failure};
 use crate::child::Children;
 use crate::log::shorten;
 use crate::task::{Progress, Task, Usage};
-use crate::tools::{Called, Caller, Connections};
+use crate::tools::{CallReply, Caller, Connections};
 
 const INSTRUCTIONS: &str = include_str!("instructions.md");
 /// The estimated size of a token, for servers that report no usage.
@@ -145,7 +145,9 @@ impl<'a> Conversation<'a> {
             let mut only = if task.is_test() { toolbox.test.clone() } else { toolbox.live.clone() };
             let mut tools = self.connections.open(&only, &caller.rules, children).await?;
             // A proposal has no effect, so a test run has these tools too.
-            for tool in toolbox.offered.iter().filter(|tool| task.is_test() && caller.rules.propose(&tool.path())) {
+            for tool in
+                toolbox.offered.iter().filter(|tool| task.is_test() && caller.rules.requires_proposal(&tool.path()))
+            {
                 tools.extend(tools.iter().all(|known| known.path() != tool.path()).then(|| tool.clone()));
                 only.push(tool.path());
             }
@@ -197,16 +199,16 @@ impl<'a> Conversation<'a> {
         };
         let answer = self.connections.call(tool, arguments, caller, children).await?;
         match answer {
-            Called::Made(_) | Called::Replayed(_) => *self.usage.tools.entry(tool.path()).or_default() += 1,
-            Called::Recorded(_) => {
+            CallReply::Made(_) | CallReply::Replayed(_) => *self.usage.tools.entry(tool.path()).or_default() += 1,
+            CallReply::Recorded(_) => {
                 self.unsent_calls += 1;
                 children.progress.log(&format!("the call of {name} is a repeat, and gets the recorded result"));
             }
-            Called::Proposed(proposed) => {
+            CallReply::Proposed(proposed) => {
                 self.unsent_calls += 1;
                 children.progress.log(&format!("the call of {name} is proposed as action {}", proposed.action));
             }
-            Called::Refused(_) => {
+            CallReply::Refused(_) => {
                 self.unsent_calls += 1;
                 // The reason can quote data of the run.
                 children.progress.log(&format!("the call of {name} is refused"));

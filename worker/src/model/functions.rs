@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::exact;
 use crate::log::shorten;
-use crate::tools::{CallResult, Called, Outcome, Proposed, REFERENCE, Recorded, Replayed, Rules, Tool, matches_any};
+use crate::tools::{CallReply, CallResult, Outcome, Proposed, REFERENCE, Recorded, Replayed, Rules, Tool, matches_any};
 
 const RESULT_CHARS: usize = 50_000;
 /// Maximum length of a function's name. Providers allow 64 characters, and the rest is for a suffix that makes it unique.
@@ -39,7 +39,7 @@ impl Functions {
         }
         let shown = tools.iter().filter(|(_, tool)| !rules.withhold(tool));
         let mut definitions: Vec<_> = shown.map(|(name, tool)| definition(name, tool, rules)).collect();
-        if tools.values().any(|tool| rules.propose(&tool.path())) {
+        if tools.values().any(|tool| rules.requires_proposal(&tool.path())) {
             let action = json!({ "type": "integer", "description": "The number of the action" });
             let parameters = json!({ "type": "object", "properties": { "action": action }, "required": ["action"] });
             definitions.push(function(WITHDRAW, "Takes back an action that you have proposed.", &parameters));
@@ -55,7 +55,7 @@ fn definition(name: &str, tool: &Tool, rules: &Rules) -> Value {
     // Gemini refuses it.
     parameters.shift_remove("$schema");
     let description = tool.definition.description.as_deref().unwrap_or_default();
-    let note = if rules.propose(&tool.path()) { ONLY_PROPOSES } else { "" };
+    let note = if rules.requires_proposal(&tool.path()) { ONLY_PROPOSES } else { "" };
     let parts: Vec<_> = [description, note].into_iter().filter(|part| !part.is_empty()).collect();
     function(name, &parts.join("\n\n"), &parameters.into())
 }
@@ -77,20 +77,20 @@ pub fn parse_arguments(arguments: &Value) -> anyhow::Result<Value> {
 }
 
 /// The model also gets errors as text, so that it can correct its call or escalate.
-pub fn message(called: Called, may_write: bool) -> String {
+pub fn message(called: CallReply, may_write: bool) -> String {
     match called {
-        Called::Made(result) => result_text(&result),
-        Called::Recorded(recorded) => recorded_text(&recorded),
-        Called::Refused(why) | Called::Replayed(Replayed::Failed(why) | Replayed::Refused(why)) => {
+        CallReply::Made(result) => result_text(&result),
+        CallReply::Recorded(recorded) => recorded_text(&recorded),
+        CallReply::Refused(why) | CallReply::Replayed(Replayed::Failed(why) | Replayed::Refused(why)) => {
             format!("Error: {why}")
         }
-        Called::Proposed(proposed) => proposal_text(proposed),
-        Called::Replayed(Replayed::Proposed(action)) => proposal_text(Proposed { action, is_done: false }),
-        Called::Replayed(Replayed::Done(text)) => result_text(&CallResult::new(Outcome::Done, text)),
-        Called::Replayed(Replayed::NoAnswer) if may_write => {
+        CallReply::Proposed(proposed) => proposal_text(proposed),
+        CallReply::Replayed(Replayed::Proposed(action)) => proposal_text(Proposed { action, is_done: false }),
+        CallReply::Replayed(Replayed::Done(text)) => result_text(&CallResult::new(Outcome::Done, text)),
+        CallReply::Replayed(Replayed::NoAnswer) if may_write => {
             "The call has succeeded. Its result is not available.".to_owned()
         }
-        Called::Replayed(Replayed::NoAnswer) => "Error: the tool has no answer to these arguments".to_owned(),
+        CallReply::Replayed(Replayed::NoAnswer) => "Error: the tool has no answer to these arguments".to_owned(),
     }
 }
 

@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, anyhow, ensure};
 use prometheus_client::metrics::counter::Counter;
-use quorate_chat::{Dialect, Feature, Learned};
+use quorate_chat::{Dialect, Feature, LearnedDialect};
 use serde_json::{Map, Value, json};
 
 pub use self::conversation::Conversation;
@@ -42,7 +42,7 @@ const TOOLS_MAX: usize = 128;
 pub struct Model {
     name: String,
     endpoint: Endpoint,
-    dialect: Learned,
+    dialect: LearnedDialect,
     /// The fields that all requests have.
     parameters: Map<String, Value>,
     toolbox: Arc<Toolbox>,
@@ -71,7 +71,7 @@ impl Model {
         let model = Self {
             name: name.clone(),
             endpoint: Endpoint::new(url, http).with_context(in_url)?,
-            dialect: Learned::default(),
+            dialect: LearnedDialect::default(),
             parameters,
             toolbox,
             max_turns: args.max_turns,

@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::messages::{Ending, Fingerprint, Instruction, Lines, Question, Report, ScriptCall};
 use crate::answer::Failure;
 use crate::child::Children;
-use crate::tools::{Call, CallResult, Called, Caller, Connections, Outcome, Proposed, Recorded, Replayed, Request};
+use crate::tools::{Call, CallReply, CallResult, Caller, Connections, Outcome, Proposed, Recorded, Replayed, Request};
 use crate::{exact, making};
 
 /// The exit status for a refused call: `EX_NOPERM` of sysexits.h.
@@ -103,10 +103,10 @@ impl<'a> Listener<'a> {
     }
 
     /// Makes or proposes a script's call. `None` if the call has no program, no MCP tool and no rule to propose it.
-    async fn attempt(&mut self, call: ScriptCall, lines: &mut Lines) -> Result<Option<Called>, Failure> {
+    async fn attempt(&mut self, call: ScriptCall, lines: &mut Lines) -> Result<Option<CallReply>, Failure> {
         let Self { caller, children, .. } = *self;
         let ScriptCall { tool, arguments, has_program, .. } = call;
-        let may_propose = caller.rules.propose(&tool);
+        let may_propose = caller.rules.requires_proposal(&tool);
         if (may_propose || !has_program)
             && let Some(found) = self.connections.find(&tool, caller, children).await?
         {
@@ -130,7 +130,7 @@ impl<'a> Listener<'a> {
         let (tool, discards_output, printed) = (call.tool.clone(), call.discards_output, self.outputs.len());
         let Some(attempt) = self.attempt(call, lines).await? else { return Ok(lacks(&tool)) };
         self.failed = None;
-        if let Called::Made(result) | Called::Recorded(Recorded { result, .. }) = &attempt
+        if let CallReply::Made(result) | CallReply::Recorded(Recorded { result, .. }) = &attempt
             && result.outcome == Outcome::Failed
             && !self.caller.rules.is_repeatable(&tool)
         {
@@ -138,21 +138,21 @@ impl<'a> Listener<'a> {
         }
         Ok(match attempt {
             // No program has printed the result.
-            Called::Made(result) if self.outputs.len() == printed => {
+            CallReply::Made(result) if self.outputs.len() == printed => {
                 Ending { status: result.exit_status(), output: result.text + "\n", note: None }
             }
-            Called::Made(result) => {
+            CallReply::Made(result) => {
                 let is_overruled = result.status == Some(0) && result.outcome != Outcome::Done;
                 let note = is_overruled.then(|| format!("The output does not meet the rule of success of {tool}."));
                 Ending { status: result.exit_status(), output: String::new(), note }
             }
-            Called::Recorded(recorded) => repeat(&tool, recorded, discards_output)?,
-            Called::Proposed(proposed) => proposal(proposed),
-            Called::Replayed(Replayed::Proposed(action)) => proposal(Proposed { action, is_done: false }),
-            Called::Refused(why) | Called::Replayed(Replayed::Refused(why)) => refused(why),
-            Called::Replayed(Replayed::Done(output)) => Ending { status: 0, output, note: None },
-            Called::Replayed(Replayed::Failed(output)) => Ending { status: 1, output, note: None },
-            Called::Replayed(Replayed::NoAnswer) => Ending::default(),
+            CallReply::Recorded(recorded) => repeat(&tool, recorded, discards_output)?,
+            CallReply::Proposed(proposed) => proposal(proposed),
+            CallReply::Replayed(Replayed::Proposed(action)) => proposal(Proposed { action, is_done: false }),
+            CallReply::Refused(why) | CallReply::Replayed(Replayed::Refused(why)) => refused(why),
+            CallReply::Replayed(Replayed::Done(output)) => Ending { status: 0, output, note: None },
+            CallReply::Replayed(Replayed::Failed(output)) => Ending { status: 1, output, note: None },
+            CallReply::Replayed(Replayed::NoAnswer) => Ending::default(),
         })
     }
 

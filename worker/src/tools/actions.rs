@@ -11,7 +11,7 @@ use rmcp::model::CallToolResult;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::caller::{Call, Called, Caller, Request};
+use super::caller::{Call, CallReply, Caller, Request};
 use super::definition;
 use super::outcome::{CallResult, Outcome};
 use super::rules::Rules;
@@ -68,7 +68,7 @@ impl Caller<'_> {
     }
 
     /// Records a proposal. Without an answer of a server, it gets the next number.
-    pub(super) fn note_proposal(&self, call: &Call, proposed: Option<Proposed>) -> Called {
+    pub(super) fn note_proposal(&self, call: &Call, proposed: Option<Proposed>) -> CallReply {
         let actions = &mut *self.actions();
         let proposed = proposed.unwrap_or(Proposed { action: actions.last_number + 1, is_done: false });
         actions.last_number = proposed.action;
@@ -79,12 +79,12 @@ impl Caller<'_> {
                 Action::PROPOSED_IN: self.place.step, Action::STATE: "proposed",
             })));
         }
-        Called::Proposed(proposed)
+        CallReply::Proposed(proposed)
     }
 
     /// A run keeps the first definition of each tool, so a long list of proposals sends it once.
     pub(super) fn needs_definition(&self, tool: &str) -> bool {
-        self.rules.propose(tool)
+        self.rules.requires_proposal(tool)
             && self.rules.definitions().is_some_and(|recorded| recorded.get(tool).is_none())
             && self.actions().proposals.iter().all(|proposal| proposal.view.tool != tool)
     }

@@ -11,11 +11,11 @@ use super::Proposed;
 use super::actions::Actions;
 use super::definition;
 use super::filter::matches_any;
-use super::journal::{Begun, Journal, Permit, Recorded};
+use super::journal::{BeginCallReply, Journal, Permit, Recorded};
 use super::key_argument;
 use super::outcome::{CallResult, Outcome};
 use super::rules::Rules;
-use super::schema::{self, Purpose};
+use super::schema::{self, ValidationPurpose};
 use super::servers::Tool;
 use super::toolbox::Toolbox;
 use crate::answer::Failure;
@@ -64,7 +64,7 @@ pub struct Request {
     pub receipt: Option<String>,
 }
 
-pub enum Called {
+pub enum CallReply {
     /// The request was sent. The outcome is the one that the server has recorded.
     Made(CallResult),
     /// The call repeats an earlier one, so nothing was sent.
@@ -85,12 +85,12 @@ pub struct Caller<'a> {
     /// A flag that is set once the worker is told to stop.
     pub is_draining: Option<&'a AtomicBool>,
     pub(super) actions: Mutex<Actions>,
-    pub(super) place: Place,
+    pub(super) place: CallOrigin,
 }
 
 /// Where calls come from.
 #[derive(Clone)]
-pub struct Place {
+pub struct CallOrigin {
     pub run: String,
     pub step: String,
     /// The run's mode: `live` or `test`.
@@ -102,22 +102,22 @@ pub struct Place {
 impl<'a> Caller<'a> {
     pub fn new(journal: Journal<'a>, task: &Task, toolbox: &'a Toolbox) -> Self {
         let (run, step) = (task.ready.run_id.clone(), task.ready.step_id.clone());
-        let place = Place { run, step, mode: task.claim.mode.clone(), key: task.key.clone() };
+        let place = CallOrigin { run, step, mode: task.claim.mode.clone(), key: task.key.clone() };
         Self::at(place, Rules::of(task), journal, toolbox)
     }
 
-    pub fn at(place: Place, rules: Rules, journal: Journal<'a>, toolbox: &'a Toolbox) -> Self {
+    pub fn at(place: CallOrigin, rules: Rules, journal: Journal<'a>, toolbox: &'a Toolbox) -> Self {
         Self { journal, actions: Actions::new(&rules).into(), rules, replay: None, toolbox, is_draining: None, place }
     }
 
     pub fn replaying(replay: &'a dyn Replay, task: &Task, toolbox: &'a Toolbox) -> Self {
         let live = Self::new(Journal::absent(), task, toolbox);
-        let place = Place { mode: "test".to_owned(), key: format!("backtest-{}", task.key), ..live.place.clone() };
+        let place = CallOrigin { mode: "test".to_owned(), key: format!("backtest-{}", task.key), ..live.place.clone() };
         Self { replay: Some(replay), place, ..live }
     }
 
     /// Runs `send` at most once. Fails if the work must stop, or must wait because the call was not made.
-    pub async fn call<F>(&self, mut call: Call<'_>, send: impl FnOnce(Request) -> F) -> Result<Called, Failure>
+    pub async fn call<F>(&self, mut call: Call<'_>, send: impl FnOnce(Request) -> F) -> Result<CallReply, Failure>
     where
         F: Future<Output = CallResult>,
     {
@@ -126,7 +126,7 @@ impl<'a> Caller<'a> {
         if let Some(pointer) = pointer {
             key_argument::clear(&mut call.arguments, pointer);
             if key_argument::place(&mut call.arguments.clone(), pointer).is_none() {
-                return Ok(Called::Refused(format!(
+                return Ok(CallReply::Refused(format!(
                     "The arguments have no object for the idempotency key at {pointer}."
                 )));
             }
@@ -134,28 +134,28 @@ impl<'a> Caller<'a> {
         if call.may_write
             && let Some(reason) = self.toolbox.refusal_of_placeholder(&call.arguments)
         {
-            return Ok(Called::Refused(reason));
+            return Ok(CallReply::Refused(reason));
         }
-        let may_propose = self.rules.propose(tool);
-        let purpose = if may_propose { Purpose::Proposal } else { Purpose::Call };
+        let may_propose = self.rules.requires_proposal(tool);
+        let purpose = if may_propose { ValidationPurpose::Proposal } else { ValidationPurpose::Call };
         let input_schema = call.listed.map(|listed| &*listed.definition.input_schema);
         let mismatch = input_schema.and_then(|schema| schema::mismatch(schema, &call.arguments, pointer, purpose));
-        if let Some(answer) = mismatch.map(Called::Refused).or_else(|| self.answer_in_test(&call)) {
+        if let Some(answer) = mismatch.map(CallReply::Refused).or_else(|| self.answer_in_test(&call)) {
             return Ok(answer);
         }
         let hash = input_schema.filter(|_| may_propose).map(schema::hash);
         let describe = |listed| definition::to_record(listed, self.rules.bind_destinations());
         let definition = match call.listed.filter(|_| self.needs_definition(tool)).map(describe).transpose() {
             Ok(definition) => definition,
-            Err(reason) => return Ok(Called::Refused(reason)),
+            Err(reason) => return Ok(CallReply::Refused(reason)),
         };
         let begun =
             if call.may_write { self.journal.begin(tool, &call.arguments, hash, definition).await? } else { None };
         let permit = match begun {
-            Some(Begun::Refused(reason)) => return Ok(Called::Refused(reason)),
-            Some(Begun::Repeat(recorded)) => return Ok(Called::Recorded(recorded)),
-            Some(Begun::Proposed(proposed)) => return Ok(self.note_proposal(&call, Some(proposed))),
-            Some(Begun::Permitted(permit)) => Some(permit),
+            Some(BeginCallReply::Refused(reason)) => return Ok(CallReply::Refused(reason)),
+            Some(BeginCallReply::Repeat(recorded)) => return Ok(CallReply::Recorded(recorded)),
+            Some(BeginCallReply::Proposed(proposed)) => return Ok(self.note_proposal(&call, Some(proposed))),
+            Some(BeginCallReply::Permitted(permit)) => Some(permit),
             None if may_propose => return Ok(self.note_proposal(&call, None)),
             None => None,
         };
@@ -170,7 +170,7 @@ impl<'a> Caller<'a> {
         if !call.may_write {
             self.journal.add_read(tool, call.arguments, &result);
         }
-        Ok(Called::Made(result))
+        Ok(CallReply::Made(result))
     }
 
     /// Sends the request with its key at `pointer`, and records its outcome. Fails as [`Self::call`] does.
@@ -222,15 +222,15 @@ impl<'a> Caller<'a> {
     }
 
     /// Answers a call in a test. `None` if the call may go to the real tool, or can become an action.
-    fn answer_in_test(&self, call: &Call) -> Option<Called> {
+    fn answer_in_test(&self, call: &Call) -> Option<CallReply> {
         let tool = call.tool;
         match self.replay.map(|replay| replay.call(tool, &exact::to_string(&call.arguments), call.may_write)) {
             Some(Replayed::NoAnswer) if !call.may_write && self.may_reach(tool) => None,
             Some(Replayed::Proposed(action)) => {
                 Some(self.note_proposal(call, Some(Proposed { action, is_done: false })))
             }
-            Some(replayed) => Some(Called::Replayed(replayed)),
-            None if self.may_reach(tool) || self.rules.propose(tool) => None,
+            Some(replayed) => Some(CallReply::Replayed(replayed)),
+            None if self.may_reach(tool) || self.rules.requires_proposal(tool) => None,
             None => Some(not_in_test(tool)),
         }
     }
@@ -242,15 +242,15 @@ impl<'a> Caller<'a> {
 
     /// The `_meta` of an MCP request.
     pub fn meta(&self, request: &Request) -> Map<String, Value> {
-        let Place { run, step, mode, .. } = &self.place;
+        let CallOrigin { run, step, mode, .. } = &self.place;
         let fields = [("run", run), ("step", step), ("mode", mode), ("idempotencyKey", &request.key)];
         let fields = fields.into_iter().chain(request.receipt.as_ref().map(|receipt| ("receipt", receipt)));
         fields.map(|(name, value)| (format!("quorate/{name}"), value.as_str().into())).collect()
     }
 }
 
-fn not_in_test(tool: &str) -> Called {
-    Called::Refused(format!(
+fn not_in_test(tool: &str) -> CallReply {
+    CallReply::Refused(format!(
         "This is a test run, so {tool} is not called. To allow it, start the worker or gateway with --test-tool {tool}"
     ))
 }

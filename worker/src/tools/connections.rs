@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::OpenAction;
-use super::caller::{Call, Called, Caller, Request};
+use super::caller::{Call, CallReply, Caller, Request};
 use super::connection::{Connection, Liveness};
 use super::filter::{matches, matches_any};
 use super::outcome::{CallResult, Outcome};
@@ -153,7 +153,7 @@ impl<'a> Connections<'a> {
         arguments: Value,
         caller: &Caller<'_>,
         children: &Children,
-    ) -> Result<Called, Failure> {
+    ) -> Result<CallReply, Failure> {
         let first = self.call_once(tool, arguments.clone(), caller, children).await;
         if self.should_retry(&first) { self.call_once(tool, arguments, caller, children).await } else { first }
     }
@@ -164,10 +164,10 @@ impl<'a> Connections<'a> {
         arguments: Value,
         caller: &Caller<'_>,
         children: &Children,
-    ) -> Result<Called, Failure> {
+    ) -> Result<CallReply, Failure> {
         let (path, rules) = (tool.path(), &caller.rules);
         if caller.may_reach(&path) && !self.reconnect(&tool.server, children).await? {
-            return Ok(Called::Refused(format!("The tool server {} has been turned off.", tool.server)));
+            return Ok(CallReply::Refused(format!("The tool server {} has been turned off.", tool.server)));
         }
         if let Some(advice) = rules.advice_on_missing_hint(tool, &caller.place.step) {
             log!("{advice}");

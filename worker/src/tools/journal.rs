@@ -51,7 +51,7 @@ pub trait Holder: Display + Sync {
     fn read(&self, tool: &'static str) -> BoxFuture<'_, Result<Value, CallError>>;
 }
 
-pub enum Begun {
+pub enum BeginCallReply {
     Permitted(Permit),
     Repeat(Recorded),
     Proposed(Proposed),
@@ -75,7 +75,7 @@ impl Permit {
     }
 }
 
-impl Begun {
+impl BeginCallReply {
     fn read(answer: &Value) -> Result<Self, Mismatch> {
         match views::strict(answer)? {
             CallReply { proposed: Some(proposed), .. } => Ok(Self::Proposed(proposed)),
@@ -123,10 +123,10 @@ pub struct Journal<'a> {
     starts: AtomicU32,
     /// Whether the same call twice in a try means two effects.
     is_program: AtomicBool,
-    unsent: Mutex<Unsent>,
+    unsent: Mutex<UnsentRecords>,
 }
 
-struct Unsent {
+struct UnsentRecords {
     reads: Vec<Value>,
     /// An outcome that may not have reached the server.
     outcome: Option<Value>,
@@ -169,7 +169,7 @@ impl<'a> Journal<'a> {
 
     /// Records nothing, and permits everything.
     pub fn absent() -> Self {
-        let unsent = Unsent { reads: Vec::new(), outcome: None, since: Instant::now() };
+        let unsent = UnsentRecords { reads: Vec::new(), outcome: None, since: Instant::now() };
         Self {
             holder: None,
             has_outcomes: false,
@@ -179,7 +179,7 @@ impl<'a> Journal<'a> {
         }
     }
 
-    fn unsent(&self) -> MutexGuard<'_, Unsent> {
+    fn unsent(&self) -> MutexGuard<'_, UnsentRecords> {
         self.unsent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -196,7 +196,7 @@ impl<'a> Journal<'a> {
         arguments: &Value,
         schema: Option<String>,
         definition: Option<Value>,
-    ) -> Result<Option<Begun>, Failure> {
+    ) -> Result<Option<BeginCallReply>, Failure> {
         let Some(holder) = self.holder else { return Ok(None) };
         // The claim ends with this call if its outcome is unknown.
         self.send_reads().await;
@@ -211,17 +211,16 @@ impl<'a> Journal<'a> {
         if let Some(definition) = definition {
             call["definition"] = definition;
         }
-        let begun =
-            match holder.record("quorate_begin_call", call, None).await {
-                Ok(answer) => Begun::read(&answer),
-                Err(CallError::Refused(refusal)) if refusal.issues == ["call_refused"] => {
-                    Ok(Begun::Refused(refusal.message))
-                }
-                Err(ref error @ CallError::Refused(ref refusal)) if is_unrecordable(error) => Ok(Begun::Refused(
-                    format!("The call cannot be recorded: {} {}", refusal.message, refusal.issues.join("; ")),
-                )),
-                Err(error) => return Err(Failure::Lost(error)),
-            };
+        let begun = match holder.record("quorate_begin_call", call, None).await {
+            Ok(answer) => BeginCallReply::read(&answer),
+            Err(CallError::Refused(refusal)) if refusal.issues == ["call_refused"] => {
+                Ok(BeginCallReply::Refused(refusal.message))
+            }
+            Err(ref error @ CallError::Refused(ref refusal)) if is_unrecordable(error) => Ok(BeginCallReply::Refused(
+                format!("The call cannot be recorded: {} {}", refusal.message, refusal.issues.join("; ")),
+            )),
+            Err(error) => return Err(Failure::Lost(error)),
+        };
         begun.map(Some).map_err(|error| invalid_result("quorate_begin_call", &error))
     }
 

@@ -35,7 +35,7 @@ pub use quorate_views::call_reply::Proposed;
 pub use quorate_views::claim::OpenAction;
 
 pub use self::actions::ListedAction;
-pub use self::caller::{Call, Called, Caller, Place, Replay, Replayed, Request};
+pub use self::caller::{Call, CallOrigin, CallReply, Caller, Replay, Replayed, Request};
 pub use self::connection::{Connection, Liveness};
 pub use self::connections::Connections;
 pub use self::content::Content;
@@ -44,6 +44,6 @@ pub use self::journal::{Holder, Journal, RESULT_BYTES_MAX, Recorded};
 pub use self::outcome::{CallResult, Outcome};
 pub use self::progress::{Progress, ProgressSender};
 pub use self::rules::Rules;
-pub use self::schema::{Purpose, REFERENCE};
+pub use self::schema::{REFERENCE, ValidationPurpose};
 pub use self::servers::{Tool, ToolServer};
 pub use self::toolbox::Toolbox;

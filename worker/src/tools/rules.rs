@@ -48,7 +48,7 @@ impl Rules {
     }
 
     /// Whether a call of this tool becomes an action, unless it only reads.
-    pub fn propose(&self, tool: &str) -> bool {
+    pub fn requires_proposal(&self, tool: &str) -> bool {
         self.proposal_rule(tool).is_some()
     }
 
@@ -95,7 +95,7 @@ impl Rules {
     /// Whether the step can make those calls of an action's tool that only read.
     fn allow_reads(&self, tool: &str) -> bool {
         let has_reads = self.actions().is_some_and(|actions| actions.reads.iter().any(|own| own == tool));
-        has_reads && (self.propose(tool) || self.only().is_none())
+        has_reads && (self.requires_proposal(tool) || self.only().is_none())
     }
 
     /// Whether the step lacks this tool, so that an agent should not be told of it.
@@ -103,7 +103,7 @@ impl Rules {
         let path = tool.path();
         match self.only() {
             _ if self.make_actions() && self.may_write(tool) => true,
-            _ if self.propose(&path) || self.allow_reads(&path) => false,
+            _ if self.requires_proposal(&path) || self.allow_reads(&path) => false,
             Some(only) => only.get(&path).is_none(),
             None => self.exist() && self.may_write(tool),
         }

@@ -27,7 +27,7 @@ const ISSUES_MAX: usize = 10;
 const ISSUE_CHARS: usize = 300;
 
 #[derive(Clone, Copy, PartialEq)]
-pub enum Purpose {
+pub enum ValidationPurpose {
     /// The arguments can have references.
     Proposal,
     /// The tool gets the arguments now. It converts or refuses a value such as `"48"` for a number, so that is left to it.
@@ -46,7 +46,7 @@ pub fn mismatch(
     schema: &Map<String, Value>,
     arguments: &Value,
     key_argument: Option<&str>,
-    purpose: Purpose,
+    purpose: ValidationPurpose,
 ) -> Option<String> {
     let schema = exact::rounded(&json!(schema));
     let mut arguments = with_plain_values(arguments, purpose, &mut 0);
@@ -72,8 +72,9 @@ pub fn mismatch(
 pub fn correction_mismatch(schema: &json::Object, old: &json::Value, new: &json::Value) -> Option<String> {
     let schema = exact::rounded(&exact::parse(&schema.to_string()).ok()?);
     let issues_of = |arguments: &json::Value| {
-        let arguments = with_plain_values(&exact::parse(&arguments.to_string()).ok()?, Purpose::Correction, &mut 0);
-        is_affordable(&schema, &arguments).then(|| violations(&schema, &arguments, Purpose::Correction))
+        let arguments =
+            with_plain_values(&exact::parse(&arguments.to_string()).ok()?, ValidationPurpose::Correction, &mut 0);
+        is_affordable(&schema, &arguments).then(|| violations(&schema, &arguments, ValidationPurpose::Correction))
     };
     let known = issues_of(old)?;
     let issue = issues_of(new)?.into_iter().find(|issue| !known.contains(issue))?;
@@ -81,9 +82,9 @@ pub fn correction_mismatch(schema: &json::Object, old: &json::Value, new: &json:
 }
 
 /// Turns exact numbers into doubles, and each reference into a text of its own.
-fn with_plain_values(value: &Value, purpose: Purpose, references: &mut u32) -> Value {
+fn with_plain_values(value: &Value, purpose: ValidationPurpose, references: &mut u32) -> Value {
     match value {
-        Value::Object(fields) if purpose != Purpose::Call && fields.contains_key(REFERENCE) => {
+        Value::Object(fields) if purpose != ValidationPurpose::Call && fields.contains_key(REFERENCE) => {
             *references += 1;
             format!("{UNKNOWN}{references}").into()
         }
@@ -98,7 +99,7 @@ fn with_plain_values(value: &Value, purpose: Purpose, references: &mut u32) -> V
 /// Names the parts of a tool's schema that [`mismatch`] cannot check.
 pub fn warning(tool: &Tool) -> Option<String> {
     let schema = exact::rounded(&json!(*tool.definition.input_schema));
-    let UsableSchema { validator, lost } = UsableSchema::of(&schema, Purpose::Proposal);
+    let UsableSchema { validator, lost } = UsableSchema::of(&schema, ValidationPurpose::Proposal);
     let path = tool.path();
     if validator.is_none() {
         return Some(format!(
@@ -109,7 +110,7 @@ pub fn warning(tool: &Tool) -> Option<String> {
         .then(|| format!("Warning: these parts of the schema of {path} cannot be checked: {}", lost.join(", ")))
 }
 
-fn violations(schema: &Value, arguments: &Value, purpose: Purpose) -> Vec<String> {
+fn violations(schema: &Value, arguments: &Value, purpose: ValidationPurpose) -> Vec<String> {
     let Some(validator) = UsableSchema::of(schema, purpose).validator else { return Vec::new() };
     validator.iter_errors(arguments).filter(|error| !is_excused(error, purpose)).map(|error| describe(&error)).collect()
 }
@@ -125,7 +126,7 @@ fn describe(error: &ValidationError) -> String {
     }
 }
 
-fn is_excused(error: &ValidationError, purpose: Purpose) -> bool {
+fn is_excused(error: &ValidationError, purpose: ValidationPurpose) -> bool {
     let (kind, value) = (error.kind(), error.instance().as_ref());
     if let ValidationErrorKind::AnyOf { context } | ValidationErrorKind::OneOfNotValid { context } = kind {
         return context.iter().any(|errors| errors.iter().all(|error| is_excused(error, purpose)));
@@ -136,7 +137,7 @@ fn is_excused(error: &ValidationError, purpose: Purpose) -> bool {
             TypeKind::Multiple(expected) => expected.contains(own),
         };
         let wants_scalar = [JsonType::String, JsonType::Number, JsonType::Integer, JsonType::Boolean].map(allows);
-        let is_converted = purpose == Purpose::Call && !value.is_object() && !value.is_array();
+        let is_converted = purpose == ValidationPurpose::Call && !value.is_object() && !value.is_array();
         return (wants_scalar.contains(&true) && (is_unknown(value) || is_converted))
             || (is_converted && value.is_null());
     }

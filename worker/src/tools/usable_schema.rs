@@ -6,7 +6,7 @@
 use jsonschema::{PatternOptions, Validator};
 use serde_json::{Map, Value, json};
 
-use super::schema::Purpose;
+use super::schema::ValidationPurpose;
 
 pub struct UsableSchema {
     /// The validator, or `None` if even the rest of the schema is invalid.
@@ -18,20 +18,20 @@ pub struct UsableSchema {
 /// Maximum number of backtracking steps of one pattern on one text, where the schema is not trusted.
 const BACKTRACKS_MAX: usize = 10_000;
 
-fn compile(schema: &Value, purpose: Purpose) -> Option<Validator> {
-    let mut options = jsonschema::options().offline().should_validate_formats(purpose == Purpose::Correction);
-    if purpose == Purpose::Correction {
+fn compile(schema: &Value, purpose: ValidationPurpose) -> Option<Validator> {
+    let mut options = jsonschema::options().offline().should_validate_formats(purpose == ValidationPurpose::Correction);
+    if purpose == ValidationPurpose::Correction {
         options = options.with_pattern_options(PatternOptions::fancy_regex().backtrack_limit(BACKTRACKS_MAX));
     }
     options.build(schema).ok()
 }
 
 fn is_valid(schema: &Value) -> bool {
-    compile(schema, Purpose::Proposal).is_some()
+    compile(schema, ValidationPurpose::Proposal).is_some()
 }
 
 impl UsableSchema {
-    pub fn of(schema: &Value, purpose: Purpose) -> Self {
+    pub fn of(schema: &Value, purpose: ValidationPurpose) -> Self {
         if let Some(validator) = compile(schema, purpose) {
             return Self { validator: Some(validator), lost: Vec::new() };
         }

@@ -22,11 +22,11 @@ pub(super) type Keys = Range<Vec<u8>>;
 pub(super) struct Gaps {
     /// Shared by running writes. A survey starts between writes, so that each write is visible to it or reported to it.
     writing: RwLock<()>,
-    known: Mutex<Known>,
+    known: Mutex<KnownGaps>,
 }
 
 #[derive(Default)]
-struct Known {
+struct KnownGaps {
     /// The gaps by their first key. They do not overlap.
     by_start: BTreeMap<Vec<u8>, Gap>,
     /// The range of the running survey, and the keys that were written to it meanwhile.
@@ -40,7 +40,7 @@ struct Gap {
 }
 
 /// All rows of a range in a new view.
-pub(super) struct Survey {
+pub(super) struct RangeScan {
     pub(super) keys: Vec<Vec<u8>>,
     /// A sequence number that is not lower than the view's.
     pub(super) sequence: u64,
@@ -52,7 +52,7 @@ pub(super) fn after(key: &[u8]) -> Vec<u8> {
 }
 
 impl Gaps {
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn known(&self) -> MutexGuard<'_, KnownGaps> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -81,7 +81,7 @@ impl Gaps {
 
     /// Remembers the gaps between the rows that `survey` finds in a range. Does nothing if it would have to wait for a write or
     /// another survey.
-    pub(super) fn learn(&self, range: Keys, survey: impl FnOnce() -> Result<Option<Survey>>) -> Result<()> {
+    pub(super) fn learn(&self, range: Keys, survey: impl FnOnce() -> Result<Option<RangeScan>>) -> Result<()> {
         {
             let Ok(_between_writes) = self.writing.try_write() else { return Ok(()) };
             let mut known = self.known();
@@ -92,7 +92,7 @@ impl Gaps {
         }
         let survey = survey();
         let mut known = self.known();
-        if let (Some((range, written)), Some(Survey { keys, sequence })) = (known.surveyed.take(), survey?) {
+        if let (Some((range, written)), Some(RangeScan { keys, sequence })) = (known.surveyed.take(), survey?) {
             known.merge(range, sequence);
             keys.iter().chain(&written).for_each(|key| known.split(key));
         }
@@ -100,7 +100,7 @@ impl Gaps {
     }
 }
 
-impl Known {
+impl KnownGaps {
     fn containing(&self, key: &[u8]) -> Option<&Vec<u8>> {
         let (start, gap) = self.by_start.range::<[u8], _>((Unbounded, Included(key))).next_back()?;
         (key < gap.end.as_slice()).then_some(start)
@@ -145,7 +145,7 @@ mod tests {
     #[test]
     fn a_gap_has_no_row_that_is_written_during_its_survey() {
         let (gaps, all) = (Gaps::default(), vec![0]..vec![9]);
-        let empty = || Ok(Some(Survey { keys: Vec::new(), sequence: 7 }));
+        let empty = || Ok(Some(RangeScan { keys: Vec::new(), sequence: 7 }));
         let write = || gaps.before_write([&[5_u8][..]].into_iter());
         let running = write();
         gaps.learn(all.clone(), empty).unwrap();

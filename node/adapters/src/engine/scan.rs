@@ -8,7 +8,7 @@ use rocksdb::{DB, ErrorKind, ReadOptions, Snapshot};
 
 use super::column_families::ColumnFamily;
 use super::fronts::Fronts;
-use super::gaps::{Gaps, Keys, Survey, after};
+use super::gaps::{Gaps, Keys, RangeScan, after};
 use super::wal_recovery::failed;
 use super::{Result, Row, Table};
 
@@ -108,10 +108,10 @@ impl Scanner<'_> {
     }
 
     /// Reads a range again in a new snapshot, since this one lacks the latest rows. `None` if a new gap would not help.
-    fn survey(&self, mut rest: Keys) -> Result<Option<Survey>> {
+    fn survey(&self, mut rest: Keys) -> Result<Option<RangeScan>> {
         let (sequence, snapshot) = (self.database.latest_sequence_number(), self.database.snapshot());
         let current = Scanner { database: self.database, empty: self.empty, snapshot: &snapshot, sequence };
-        let mut survey = Survey { keys: Vec::new(), sequence: self.database.latest_sequence_number() };
+        let mut survey = RangeScan { keys: Vec::new(), sequence: self.database.latest_sequence_number() };
         let mut helps = false;
         while survey.keys.len() < NEW_ROWS_MAX {
             let (row, is_costly) = current.next_row(rest.clone(), false)?;

@@ -30,7 +30,7 @@ const PIECE_MARGIN: u64 = 2;
 const PIECE_ATTEMPTS: usize = 3;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-type Scrubbed<T = ()> = std::result::Result<T, ScrubError>;
+type ScrubResult<T = ()> = std::result::Result<T, ScrubError>;
 
 pub(super) struct Scrub<'a> {
     pub(super) database: &'a DB,
@@ -44,7 +44,7 @@ pub(super) struct Scrub<'a> {
 
 impl Scrub<'_> {
     /// Afterwards, compactions copy no blob files.
-    pub(super) fn run(&self) -> Scrubbed {
+    pub(super) fn run(&self) -> ScrubResult {
         let families = COLUMN_FAMILIES.into_iter().map(|family| family.handle(self.database));
         let families = families.collect::<Result<Vec<_>>>()?;
         for family in &families {
@@ -65,7 +65,7 @@ impl Scrub<'_> {
     }
 
     /// A compaction keeps the rows that a view can see.
-    fn wait_for_old_views(&self) -> Scrubbed {
+    fn wait_for_old_views(&self) -> ScrubResult {
         let now = self.database.latest_sequence_number();
         let are_closed = self.wait_until(|| {
             let oldest = self.database.property_int_value("rocksdb.oldest-snapshot-sequence").map_err(failed)?;
@@ -76,7 +76,7 @@ impl Scrub<'_> {
     }
 
     /// Moves all rows from the memory to files, so that the write-ahead logs are deleted.
-    fn flush(&self, families: &[&Handle]) -> Scrubbed {
+    fn flush(&self, families: &[&Handle]) -> ScrubResult {
         let in_memory = families.iter().map(|family| self.number(family, "rocksdb.cur-size-all-mem-tables"));
         let largest = in_memory.collect::<Result<Vec<_>>>()?.into_iter().max();
         self.require(largest.unwrap_or(0) + self.new_logs_bytes)?;
@@ -93,7 +93,7 @@ impl Scrub<'_> {
         self.wait_for_deletion(&logs)
     }
 
-    fn rewrite_tables(&self, name: ColumnFamily, family: &Handle) -> Scrubbed {
+    fn rewrite_tables(&self, name: ColumnFamily, family: &Handle) -> ScrubResult {
         let tables = || -> Result<Vec<String>> {
             let files = self.database.live_files().map_err(failed)?.into_iter();
             let files = files.filter(|file| file.column_family_name == name.name());
@@ -112,7 +112,7 @@ impl Scrub<'_> {
         self.wait_for_deletion(&old)
     }
 
-    fn rewrite_blobs(&self, family: &Handle) -> Scrubbed {
+    fn rewrite_blobs(&self, family: &Handle) -> ScrubResult {
         let mut files = blob_files::list(self.database, family)?;
         // Newer files get only values that were not deleted when the scrub began.
         let Some(newest) = files.last().map(|file| file.number) else { return Ok(()) };
@@ -136,7 +136,7 @@ impl Scrub<'_> {
     }
 
     /// Returns the files to scrub next: as many of the oldest as fit, and at least one.
-    fn next_piece<'f>(&self, family: &Handle, files: &'f [BlobFile]) -> Scrubbed<&'f [BlobFile]> {
+    fn next_piece<'f>(&self, family: &Handle, files: &'f [BlobFile]) -> ScrubResult<&'f [BlobFile]> {
         let (tables, all) = (self.table_bytes(family)?, files.iter().map(|file| file.live_bytes).sum::<u64>());
         let smallest = files.first().map_or(0, |oldest| oldest.live_bytes).max(all / PIECES_MAX);
         let room = self.require(tables + PIECE_MARGIN * smallest)?;
@@ -149,7 +149,7 @@ impl Scrub<'_> {
     }
 
     /// Returns the space that may be used, if that is at least `bytes`.
-    fn require(&self, bytes: u64) -> Scrubbed<u64> {
+    fn require(&self, bytes: u64) -> ScrubResult<u64> {
         let (free, keep) = ((self.free_bytes)().unwrap_or(u64::MAX), self.limits.keep_free_bytes);
         let needed = keep.saturating_add(bytes);
         if free < needed { Err(ScrubError::NoSpace { free, needed }) } else { Ok(free - keep) }
@@ -172,7 +172,7 @@ impl Scrub<'_> {
     }
 
     /// `RocksDB` deletes a file after its last reader.
-    fn wait_for_deletion(&self, names: &[String]) -> Scrubbed {
+    fn wait_for_deletion(&self, names: &[String]) -> ScrubResult {
         let left = || names.iter().find(|name| !matches!(self.database.path().join(name).try_exists(), Ok(false)));
         self.wait_until(|| Ok(left().is_none()))?;
         left().map_or(Ok(()), |name| Err(ScrubError::Incomplete(name.clone())))

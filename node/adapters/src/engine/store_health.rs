@@ -15,14 +15,14 @@ const AVERAGE_TTL: Duration = Duration::from_secs(30);
 pub(super) struct StoreHealthTracker {
     failed: OnceLock<String>,
     damage: OnceLock<String>,
-    flushes: Mutex<Flushes>,
+    flushes: Mutex<FlushStats>,
     pub(super) written_keys: AtomicU64,
     pub(super) read_keys: AtomicU64,
     pub(super) scans: AtomicU64,
 }
 
 #[derive(Debug, Default)]
-struct Flushes {
+struct FlushStats {
     count: u64,
     total: Duration,
     average: Duration,
@@ -57,7 +57,7 @@ impl StoreHealthTracker {
         result
     }
 
-    fn flushes(&self) -> MutexGuard<'_, Flushes> {
+    fn flushes(&self) -> MutexGuard<'_, FlushStats> {
         self.flushes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

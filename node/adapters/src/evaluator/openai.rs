@@ -9,13 +9,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use agentprocess::json::{self, Number, Object, Value};
 use agentprocess::{Question, QuestionKind};
 use futures_util::future::{BoxFuture, try_join_all};
-use quorate_chat::{Dialect, Learned};
+use quorate_chat::{Dialect, LearnedDialect};
 use quorate_env::evaluator::response::{probability, shortened, unexpected};
 use quorate_env::evaluator::{Endpoint, Evaluated, EvaluatorError, EvaluatorRequest};
 use quorate_env::rejection::Rejection;
 use quorate_proto::Answer;
 
-use super::dialect::{self, Form};
+use super::dialect::{self, AnswerFormat};
 use super::request::JsonClient;
 use crate::http_client::ServiceClient;
 
@@ -31,13 +31,13 @@ pub struct OpenAi {
     client: JsonClient,
     model: String,
     reasoning_effort: Option<String>,
-    dialect: Learned,
+    dialect: LearnedDialect,
     /// Whether the server gives no log-probabilities of an answer.
     lacks_logprobs: AtomicBool,
 }
 
 /// An answer to one question.
-struct Chosen {
+struct ModelAnswer {
     answer: Answer,
     /// The model as the server names it.
     model: Option<String>,
@@ -51,7 +51,7 @@ impl OpenAi {
             client: JsonClient::new(client.into(), quorate_chat::url(base_url, "chat/completions"), api_key),
             model,
             reasoning_effort: None,
-            dialect: Learned::default(),
+            dialect: LearnedDialect::default(),
             lacks_logprobs: AtomicBool::new(false),
         }
     }
@@ -61,18 +61,18 @@ impl OpenAi {
         Self { reasoning_effort, ..self }
     }
 
-    async fn answer(&self, material: &str, question: &Question) -> Result<Chosen, EvaluatorError> {
+    async fn answer(&self, material: &str, question: &Question) -> Result<ModelAnswer, EvaluatorError> {
         let labels = labels(&question.kind);
         let (mut tokens, mut refuses_labels) = (0, false);
         // The first token of `12` can be `1`.
         let are_single_tokens = !labels.iter().any(|label| label == "10");
         if are_single_tokens && !self.lacks_logprobs.load(Ordering::Relaxed) {
             let prompt = format!("{}\n\nAnswer with the label only.", describe(question, &labels));
-            match self.complete(material, &prompt, Form::Label).await {
+            match self.complete(material, &prompt, AnswerFormat::Label).await {
                 Ok(response) => {
                     tokens = total_tokens(&response);
                     if let Some(answer) = first_token_answer(&response, &question.kind, &labels) {
-                        return Ok(Chosen { answer, model: model(&response), tokens });
+                        return Ok(ModelAnswer { answer, model: model(&response), tokens });
                     }
                     if !has_logprobs(&response) {
                         self.lacks_logprobs.store(true, Ordering::Relaxed);
@@ -84,7 +84,7 @@ impl OpenAi {
         }
         let form = r#"{"answer": "LABEL", "confidence": NUMBER FROM 0 TO 1}"#;
         let prompt = format!("{}\n\nAnswer with this JSON object only: {form}", describe(question, &labels));
-        let response = self.complete(material, &prompt, Form::Json).await?;
+        let response = self.complete(material, &prompt, AnswerFormat::Json).await?;
         // Only now is it clear that the server did not refuse the material.
         if refuses_labels {
             self.lacks_logprobs.store(true, Ordering::Relaxed);
@@ -95,11 +95,11 @@ impl OpenAi {
                 None => "the model did not finish its answer; if it reasons, lower evaluator.reasoning_effort",
             })
         })?;
-        Ok(Chosen { answer, model: model(&response), tokens: tokens + total_tokens(&response) })
+        Ok(ModelAnswer { answer, model: model(&response), tokens: tokens + total_tokens(&response) })
     }
 
     /// Sends the request again without each parameter that the server refuses.
-    async fn complete(&self, material: &str, prompt: &str, form: Form) -> Result<Object, EvaluatorError> {
+    async fn complete(&self, material: &str, prompt: &str, form: AnswerFormat) -> Result<Object, EvaluatorError> {
         let mut dialect = self.dialect.get();
         loop {
             let mut request = self.request(material, prompt);

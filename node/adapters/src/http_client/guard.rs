@@ -26,11 +26,11 @@ pub(super) type Lookup = fn(&str) -> BoxFuture<'_, io::Result<Vec<IpAddr>>>;
 #[derive(Clone)]
 pub struct ServiceClient {
     client: Client,
-    guard: Guard,
+    guard: AddressGuard,
 }
 
 #[derive(Clone, Copy)]
-enum Guard {
+enum AddressGuard {
     Off,
     Direct,
     Proxied(Lookup),
@@ -39,7 +39,7 @@ enum Guard {
 /// Wraps a client without the address guard.
 impl From<Client> for ServiceClient {
     fn from(client: Client) -> Self {
-        Self { client, guard: Guard::Off }
+        Self { client, guard: AddressGuard::Off }
     }
 }
 
@@ -60,11 +60,11 @@ impl ServiceClient {
         let plain = || builder(timeout).no_proxy();
         Ok(match proxy.map(Proxy::all).transpose()? {
             Some(proxy) => {
-                let guard = if private_addresses { Guard::Off } else { Guard::Proxied(lookup) };
+                let guard = if private_addresses { AddressGuard::Off } else { AddressGuard::Proxied(lookup) };
                 Self { client: build(|| plain().proxy(proxy.clone()))?, guard }
             }
             None if private_addresses => build(plain)?.into(),
-            None => Self { client: public_client(timeout)?, guard: Guard::Direct },
+            None => Self { client: public_client(timeout)?, guard: AddressGuard::Direct },
         })
     }
 
@@ -78,9 +78,11 @@ impl ServiceClient {
         let request = request.build().map_err(explain)?;
         let host = request.url().host_str().unwrap_or_default().to_owned();
         let is_private = match self.guard {
-            Guard::Off => false,
-            Guard::Proxied(lookup) if request.url().domain().is_some() => has_private_address(lookup, &host).await?,
-            Guard::Direct | Guard::Proxied(_) => names_private_address(request.url()),
+            AddressGuard::Off => false,
+            AddressGuard::Proxied(lookup) if request.url().domain().is_some() => {
+                has_private_address(lookup, &host).await?
+            }
+            AddressGuard::Direct | AddressGuard::Proxied(_) => names_private_address(request.url()),
         };
         if is_private {
             return Err(format!("{host} has a private address; {FIX}"));

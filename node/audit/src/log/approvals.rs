@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::by_hand::MadeByHand;
 use super::calls::{Call, CallId, Calls, Outcome};
-use super::consent::Consent;
+use super::consent::CallApprovals;
 use super::export::Export;
 use super::rules::{Breach, RuleJudge, Verdict};
 use crate::unchecked::{Subject, Unchecked};
@@ -17,9 +17,9 @@ use crate::unchecked::{Subject, Unchecked};
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Approvals {
-    pub tools: BTreeMap<String, Counts>,
+    pub tools: BTreeMap<String, ApprovalCounts>,
     /// The calls without the approval of another person.
-    pub exceptions: Vec<Exception>,
+    pub exceptions: Vec<UnapprovedCall>,
     pub broken_rules: Vec<BrokenRule>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<Override>,
@@ -33,14 +33,14 @@ pub struct Approvals {
 
 /// What the options ask of each call.
 #[derive(Clone, Copy, Default)]
-pub struct Demands {
+pub struct ApprovalRequirements {
     pub four_eyes: bool,
     pub rules: bool,
 }
 
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Counts {
+pub struct ApprovalCounts {
     pub calls: u64,
     pub approved_by_others: u64,
     pub approved_by_requester: u64,
@@ -49,7 +49,7 @@ pub struct Counts {
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Exception {
+pub struct UnapprovedCall {
     #[serde(flatten)]
     pub id: CallId,
     pub at: String,
@@ -63,7 +63,7 @@ pub struct Exception {
     pub of_another_cluster: bool,
 }
 
-impl Exception {
+impl UnapprovedCall {
     pub fn has_unknown_approvers(&self) -> bool {
         self.of_another_cluster && self.approved_by.is_empty() && !self.passed_approval_if
     }
@@ -93,10 +93,10 @@ pub struct Override {
 impl Approvals {
     /// Judges the approvals of the calls of these tools, or of all tools if none is named.
     pub(crate) fn of(
-        calls: &Calls<Consent>,
+        calls: &Calls<CallApprovals>,
         log: &Export,
         tools: &[String],
-        demands: Demands,
+        demands: ApprovalRequirements,
         unchecked: &mut Unchecked,
     ) -> Self {
         let mut found = Self { refused: calls.refused, of_test_runs: calls.of_test_runs, ..Self::default() };
@@ -136,7 +136,7 @@ impl Approvals {
         found
     }
 
-    pub(crate) fn check(&self, demands: Demands) -> anyhow::Result<()> {
+    pub(crate) fn check(&self, demands: ApprovalRequirements) -> anyhow::Result<()> {
         let calls = |count: usize| quantity(count as u64, "call");
         if demands.four_eyes {
             ensure!(!self.tools.is_empty(), "--four-eyes: the log has no call to judge; check its period");
@@ -155,12 +155,12 @@ impl Approvals {
         Ok(())
     }
 
-    fn add_breach(&mut self, call: &Call<Consent>, breach: Breach) {
+    fn add_breach(&mut self, call: &Call<CallApprovals>, breach: Breach) {
         let tool = call.tool.to_string();
         self.broken_rules.push(BrokenRule { id: call.id.clone(), at: call.at.to_string(), tool, breach });
     }
 
-    fn add(&mut self, call: &Call<Consent>, rule: &RecordedRule) {
+    fn add(&mut self, call: &Call<CallApprovals>, rule: &RecordedRule) {
         let consent = &call.details;
         if let Some(allowed_by) = &rule.allowed_by {
             self.overrides.push(Override {
@@ -180,7 +180,7 @@ impl Approvals {
             counts.approved_by_others += 1;
             return;
         }
-        self.exceptions.push(Exception {
+        self.exceptions.push(UnapprovedCall {
             id: call.id.clone(),
             at: call.at.to_string(),
             tool: call.tool.to_string(),

@@ -89,7 +89,7 @@ impl<D: Details> Calls<D> {
         let mut call = Call {
             id: self.id(entry),
             at: entry.announced_at.as_str().and_then(Timestamp::parse).unwrap_or_else(|| time(entry)),
-            tool: self.share(entry.tool.as_deref().unwrap_or_default()),
+            tool: self.intern(entry.tool.as_deref().unwrap_or_default()),
             is_action: entry.action.is_present(),
             is_erased: entry.erased,
             outcome: Outcome::Unknown,
@@ -130,10 +130,10 @@ impl<D: Details> Calls<D> {
 
     fn id(&mut self, entry: &AuditEntry) -> CallId {
         let call = entry.call.get().unwrap_or(0);
-        CallId { run: entry.run.as_str().into(), step: self.share(&entry.step), call }
+        CallId { run: entry.run.as_str().into(), step: self.intern(&entry.step), call }
     }
 
-    fn share(&mut self, name: &str) -> Arc<str> {
+    fn intern(&mut self, name: &str) -> Arc<str> {
         if let Some(known) = self.names.get(name) {
             return Arc::clone(known);
         }

@@ -53,7 +53,7 @@ pub struct Contradiction {
     pub text: String,
 }
 
-struct Fact {
+struct ComparedEntry {
     line: u64,
     at: Timestamp,
     identity: String,
@@ -63,9 +63,9 @@ struct Fact {
     is_optional: bool,
 }
 
-struct Side<'a> {
+struct ComparedExport<'a> {
     export: &'a Export,
-    facts: Vec<Fact>,
+    facts: Vec<ComparedEntry>,
 }
 
 impl Lines {
@@ -113,9 +113,9 @@ pub(crate) fn compare(mut files: [(&Export, &Lines); 2]) -> anyhow::Result<Compa
     let sides = files.map(|(export, lines)| {
         let facts = match mixed_run {
             Some(run) => shared_facts(lines, run, first_call),
-            None => lines.parsed().map(|(line, fields)| Fact::new(line, fields)).collect(),
+            None => lines.parsed().map(|(line, fields)| ComparedEntry::new(line, fields)).collect(),
         };
-        Side { export, facts }
+        ComparedExport { export, facts }
     });
     let found = pair(&sides, &files[1].1.entries_of(AuditAct::ErasureRequested).map(|entry| entry.run).collect());
     ensure!(
@@ -133,14 +133,14 @@ fn run_of(export: &Export) -> Option<&str> {
 }
 
 /// The facts of a run's record, or those about that run in a log, in a form that both can have. `first_call` is that of the log.
-fn shared_facts(lines: &Lines, run: &str, first_call: Option<Timestamp>) -> Vec<Fact> {
+fn shared_facts(lines: &Lines, run: &str, first_call: Option<Timestamp>) -> Vec<ComparedEntry> {
     let (mut facts, mut logged_calls) = (Vec::new(), BTreeSet::new());
     for (line, fields) in lines.parsed() {
         // A change has its time and its person in the same fields as an entry.
         let entry = AuditEntry::read_lenient(&fields);
         if fields.get(Change::EVENTS).and_then(Value::as_array).is_none() {
             let own = shared(run, &entry, &fields).filter(|_| entry.run == run);
-            facts.extend(own.map(|own| Fact::new(line, own)));
+            facts.extend(own.map(|own| ComparedEntry::new(line, own)));
         }
         for event in Change::event_objects(&fields) {
             let about_call = CallEvent::read_lenient(event);
@@ -150,7 +150,9 @@ fn shared_facts(lines: &Lines, run: &str, first_call: Option<Timestamp>) -> Vec<
                 logged_calls.extend(call.clone());
             }
             let is_optional = call.is_some_and(|call| !logged_calls.contains(&call));
-            facts.extend(shared(run, &entry, event).map(|own| Fact { is_optional, ..Fact::new(line, own) }));
+            facts.extend(
+                shared(run, &entry, event).map(|own| ComparedEntry { is_optional, ..ComparedEntry::new(line, own) }),
+            );
         }
     }
     facts
@@ -192,7 +194,7 @@ fn shared(run: &str, line: &AuditEntry, event: &Object) -> Option<Object> {
     Some(fields)
 }
 
-impl Fact {
+impl ComparedEntry {
     fn new(line: u64, fields: Object) -> Self {
         let entry = AuditEntry::read_lenient(&fields);
         let identity = if let Some(revision) = fields.get(Change::REVISION) {
@@ -216,8 +218,8 @@ impl Fact {
     }
 }
 
-fn pair([earlier, later]: &[Side<'_>; 2], erased_runs: &BTreeSet<String>) -> Comparison {
-    let mut unpaired = BTreeMap::<&str, VecDeque<&Fact>>::new();
+fn pair([earlier, later]: &[ComparedExport<'_>; 2], erased_runs: &BTreeSet<String>) -> Comparison {
+    let mut unpaired = BTreeMap::<&str, VecDeque<&ComparedEntry>>::new();
     for fact in &later.facts {
         unpaired.entry(&fact.identity).or_default().push_back(fact);
     }
@@ -243,7 +245,8 @@ fn pair([earlier, later]: &[Side<'_>; 2], erased_runs: &BTreeSet<String>) -> Com
             }
         }
     }
-    let is_settled = |fact: &&Fact| earlier.must_have(fact) && fact.at.0 + COMMIT_MS < earlier.export.signed_at.0;
+    let is_settled =
+        |fact: &&ComparedEntry| earlier.must_have(fact) && fact.at.0 + COMMIT_MS < earlier.export.signed_at.0;
     let mut added: Vec<_> = unpaired.into_values().flatten().filter(is_settled).collect();
     added.sort_by_key(|fact| fact.line);
     for fact in added {
@@ -252,14 +255,14 @@ fn pair([earlier, later]: &[Side<'_>; 2], erased_runs: &BTreeSet<String>) -> Com
     found
 }
 
-impl Side<'_> {
-    fn must_have(&self, fact: &Fact) -> bool {
+impl ComparedExport<'_> {
+    fn must_have(&self, fact: &ComparedEntry) -> bool {
         !fact.is_optional && self.export.start.is_none_or(|start| start <= fact.at) && fact.at <= self.export.end
     }
 }
 
 impl Comparison {
-    fn add(&mut self, side: &Side<'_>, fact: &Fact, how: &str) {
+    fn add(&mut self, side: &ComparedExport<'_>, fact: &ComparedEntry, how: &str) {
         let text = format!("{} {how}", fact.identity);
         self.contradictions.push(Contradiction { file: side.export.name.clone(), line: fact.line, text });
     }

@@ -9,7 +9,7 @@ use quorate_views::Raw;
 use super::calls::Details;
 use crate::record::changes_calls;
 
-pub(crate) struct Consent {
+pub(crate) struct CallApprovals {
     pub(crate) requester: String,
     pub(crate) approvers: Vec<String>,
     pub(crate) is_self_approved: bool,
@@ -31,9 +31,9 @@ pub(crate) struct ConsentReader {
     can_have_threshold: bool,
 }
 
-impl Details for Consent {}
+impl Details for CallApprovals {}
 
-impl Consent {
+impl CallApprovals {
     /// The rule that was recorded with the call, or an empty one.
     pub(crate) fn rule(&self) -> RecordedRule {
         self.rule.get().unwrap_or_default()
@@ -62,7 +62,7 @@ impl ConsentReader {
     }
 
     /// Reads the approvals from an entry that begins a call.
-    pub(crate) fn read(&mut self, entry: &AuditEntry) -> Consent {
+    pub(crate) fn read(&mut self, entry: &AuditEntry) -> CallApprovals {
         if entry.rule.json() != self.last_rule.json() {
             self.last_rule = entry.rule.clone();
             self.can_have_threshold = entry.rule.get().is_some_and(|rule| can_have_threshold(&rule));
@@ -78,7 +78,7 @@ impl ConsentReader {
         if has_answered && !is_named && !approvers.contains(&requester) {
             approvers.push(requester.clone());
         }
-        Consent {
+        CallApprovals {
             requester,
             approvers,
             is_self_approved: entry.same_person == Some(true) || has_approved || has_answered,

@@ -9,7 +9,7 @@ pub(crate) mod export;
 mod rules;
 mod verify;
 
-pub use approvals::{Approvals, BrokenRule, Counts, Demands, Exception, Override};
+pub use approvals::{ApprovalCounts, ApprovalRequirements, Approvals, BrokenRule, Override, UnapprovedCall};
 pub use by_hand::MadeByHand;
 pub use calls::CallId;
 pub use compare::{Comparison, Contradiction};

@@ -16,7 +16,7 @@ use quorate_statemachine::shard::actions::secrets::overlaps;
 use serde::Serialize;
 
 use super::calls::{Call, Outcome};
-use super::consent::Consent;
+use super::consent::CallApprovals;
 
 pub(crate) enum Verdict {
     Followed,
@@ -50,7 +50,7 @@ pub(crate) struct RuleJudge<'a> {
 }
 
 impl<'a> RuleJudge<'a> {
-    pub(crate) fn judge(&mut self, call: &'a Call<Consent>, rule: &RecordedRule) -> Verdict {
+    pub(crate) fn judge(&mut self, call: &'a Call<CallApprovals>, rule: &RecordedRule) -> Verdict {
         let consent = &call.details;
         let mut summed = Vec::new();
         if let Some(arguments) = &consent.arguments {
@@ -75,7 +75,7 @@ impl<'a> RuleJudge<'a> {
 }
 
 /// `summed` has the arguments of the call, and then those of the earlier actions. It is empty if they are erased.
-fn judge_action(consent: &Consent, recorded: &RecordedRule, summed: &[&Value]) -> Result<Verdict, Breach> {
+fn judge_action(consent: &CallApprovals, recorded: &RecordedRule, summed: &[&Value]) -> Result<Verdict, Breach> {
     let given: Vec<_> = recorded.approved_in.texts().chain(recorded.also_approved_in.texts()).collect();
     let needed: Vec<_> = recorded.needed_approvals.texts().collect();
     if let Some(missing) = needed.iter().find(|approval| !given.contains(approval)) {

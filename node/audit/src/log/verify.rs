@@ -3,7 +3,7 @@
 use anyhow::{bail, ensure};
 use quorate_model::sentence::quantity;
 
-use super::approvals::{Approvals, Demands};
+use super::approvals::{ApprovalRequirements, Approvals};
 use super::by_hand::MadeByHand;
 use super::calls::Calls;
 use super::compare::{Comparison, Lines, compare};
@@ -17,7 +17,7 @@ pub struct VerifyOptions {
     pub trust: Trust,
     /// The tools whose calls are judged. Empty means all.
     pub tools: Vec<String>,
-    pub demands: Demands,
+    pub demands: ApprovalRequirements,
 }
 
 /// The report on one or two files whose chains and signatures hold. [`Verification::check`] says whether they pass.
@@ -25,7 +25,7 @@ pub struct Verification {
     pub files: Vec<VerifiedFile>,
     /// The comparison, if there are two files.
     pub comparison: Option<Comparison>,
-    demands: Demands,
+    demands: ApprovalRequirements,
 }
 
 pub struct VerifiedFile {

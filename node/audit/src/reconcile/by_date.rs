@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 
 use quorate_proto::amount::Amount;
 
-use super::matching::{Pairs, differences};
+use super::matching::{PaymentMatches, differences};
 use super::payments::Payment;
-use super::periods::{Due, Periods};
+use super::periods::{ExpectedBooking, Periods};
 use crate::log::calls::Outcome;
 use crate::statement::{Currency, Line};
 
@@ -30,7 +30,7 @@ struct Group {
 
 impl ByDate<'_> {
     /// `lines` has their positions, by date.
-    pub(super) fn pair(&self, pairs: &mut Pairs, lines: &[usize]) {
+    pub(super) fn pair(&self, pairs: &mut PaymentMatches, lines: &[usize]) {
         for outcomes in OUTCOMES {
             self.pair_equal_amounts(pairs, lines, outcomes, Line::instructed_money);
             self.pair_equal_amounts(pairs, lines, outcomes, Line::booked_money);
@@ -42,7 +42,7 @@ impl ByDate<'_> {
 
     fn pair_equal_amounts(
         &self,
-        pairs: &mut Pairs,
+        pairs: &mut PaymentMatches,
         lines: &[usize],
         outcomes: &[Outcome],
         money: fn(&Line) -> (Amount, Currency),
@@ -63,7 +63,7 @@ impl ByDate<'_> {
         }
     }
 
-    fn pair_erased(&self, pairs: &mut Pairs, lines: &[usize], outcomes: &[Outcome]) {
+    fn pair_erased(&self, pairs: &mut PaymentMatches, lines: &[usize], outcomes: &[Outcome]) {
         let group = Group {
             payments: self
                 .unpaired(pairs, outcomes)
@@ -75,7 +75,7 @@ impl ByDate<'_> {
         self.pair_group(pairs, &group);
     }
 
-    fn unpaired(&self, pairs: &Pairs, outcomes: &[Outcome]) -> Vec<usize> {
+    fn unpaired(&self, pairs: &PaymentMatches, outcomes: &[Outcome]) -> Vec<usize> {
         let is_open = |it: &usize| pairs.line_of[*it].is_none() && outcomes.contains(&self.payments[*it].call.outcome);
         let mut open: Vec<_> = (0..self.payments.len()).filter(is_open).collect();
         open.sort_by_key(|payment| self.payments[*payment].start());
@@ -95,7 +95,7 @@ impl ByDate<'_> {
     }
 
     /// Each line takes the oldest payment that it can be the booking of.
-    fn pair_group(&self, pairs: &mut Pairs, group: &Group) {
+    fn pair_group(&self, pairs: &mut PaymentMatches, group: &Group) {
         let mut queue: VecDeque<_> = group.payments.iter().copied().collect();
         for &line in &group.lines {
             if pairs.payment_of[line].is_some() {
@@ -122,7 +122,7 @@ impl ByDate<'_> {
     }
 
     fn is_due(&self, payment: usize) -> bool {
-        self.periods.due(&self.payments[payment]) == Due::Here
+        self.periods.due(&self.payments[payment]) == ExpectedBooking::Here
     }
 
     /// Searches an augmenting path from a payment without a line to a line whose call can be in another statement.
@@ -131,7 +131,7 @@ impl ByDate<'_> {
     /// line of `start`. `wanted_by` gets the payment that could take each line on the way.
     fn find_spare_line(
         &self,
-        pairs: &Pairs,
+        pairs: &PaymentMatches,
         start: usize,
         lines: &[usize],
         wanted_by: &mut BTreeMap<usize, usize>,
@@ -156,7 +156,7 @@ impl ByDate<'_> {
 }
 
 /// Gives each line of the path that ends at `spare` to the payment that wants it.
-fn move_lines(pairs: &mut Pairs, spare: usize, wanted_by: &BTreeMap<usize, usize>) {
+fn move_lines(pairs: &mut PaymentMatches, spare: usize, wanted_by: &BTreeMap<usize, usize>) {
     if let Some(owner) = pairs.payment_of[spare] {
         pairs.line_of[owner] = None;
     }

@@ -7,7 +7,7 @@ use anyhow::{Context, bail, ensure};
 use quorate_model::sentence::list;
 
 use super::ledger::Ledger;
-use super::matching::{Pairs, has_amount};
+use super::matching::{PaymentMatches, has_amount};
 use super::payments::Payment;
 use crate::statement::money::Currency;
 use crate::statement::words::{fold, is_account_number};
@@ -105,7 +105,7 @@ pub(super) fn assume_currency(
 
 /// A bank's payments are negative, but those of a credit card are positive. So if a file has both signs, more calls must agree with
 /// its negative lines than with its positive ones.
-pub(super) fn check_signs(ledger: &Ledger, payments: &[Payment<'_>], pairs: &Pairs) -> anyhow::Result<()> {
+pub(super) fn check_signs(ledger: &Ledger, payments: &[Payment<'_>], pairs: &PaymentMatches) -> anyhow::Result<()> {
     let mut votes_for_negative = vec![0_i64; ledger.statements.len()];
     for (position, line) in ledger.lines.iter().enumerate() {
         let could_book = |named: &usize| {

@@ -9,25 +9,25 @@ use quorate_proto::spelling::{grouped, joined};
 
 use super::findings::{Finding, Kind};
 use super::ledger::Ledger;
-use super::matching::{Pairs, differences, has_amount, has_money};
+use super::matching::{PaymentMatches, differences, has_amount, has_money};
 use super::payments::Payment;
-use super::periods::{Due, Periods, ZONE_DAYS, days};
+use super::periods::{ExpectedBooking, Periods, ZONE_DAYS, days};
 use crate::log::calls::Outcome;
 use crate::log::export::Export;
 use crate::statement::{Line, Status};
 use crate::unchecked::{Subject, Unchecked};
 
-pub(super) struct Judge<'a> {
+pub(super) struct Reconciler<'a> {
     pub(super) log: &'a Export,
     pub(super) payments: &'a [Payment<'a>],
     pub(super) ledger: &'a Ledger,
-    pub(super) pairs: &'a Pairs,
+    pub(super) pairs: &'a PaymentMatches,
     pub(super) periods: &'a Periods,
     /// The runs of `--accept-different`.
     pub(super) accepted: &'a BTreeSet<String>,
 }
 
-impl Judge<'_> {
+impl Reconciler<'_> {
     /// Returns the findings by kind, and how many lines agree with their payment.
     pub(super) fn findings(&self, unchecked: &mut Unchecked) -> (Vec<Finding>, usize) {
         let duplicates = self.duplicates();
@@ -129,7 +129,7 @@ impl Judge<'_> {
     fn is_paid(&self, position: usize) -> bool {
         let payment = &self.payments[position];
         self.pairs.line_of[position].is_some()
-            || (payment.call.outcome == Outcome::Done && self.periods.due(payment) == Due::MaybeEarlier)
+            || (payment.call.outcome == Outcome::Done && self.periods.due(payment) == ExpectedBooking::MaybeEarlier)
     }
 
     /// Where a payment that [is paid](Self::is_paid) was booked.
@@ -235,22 +235,22 @@ impl Judge<'_> {
             (Outcome::NotMade, _) => None,
             // Only a failed action waits for an answer.
             (Outcome::Failed, _) if !payment.call.is_action => None,
-            (_, Due::MaybeEarlier) => {
+            (_, ExpectedBooking::MaybeEarlier) => {
                 open(Subject::EarlierCalls, Kind::NotCompared, "the call began before the statement")
             }
-            (_, Due::MaybeLater) => {
+            (_, ExpectedBooking::MaybeLater) => {
                 open(Subject::LaterCalls, Kind::NotCompared, "the call may be booked after the statement's end")
             }
-            (Outcome::Done, Due::Here) if payment.call.details.is_by_hand => {
+            (Outcome::Done, ExpectedBooking::Here) if payment.call.details.is_by_hand => {
                 let remark = "it was made by hand; if it was recorded late, raise --booking-days";
                 Some(Finding::of_payment(Kind::Missing, payment, remark))
             }
-            (Outcome::Done, Due::Here) => Some(Finding::of_payment(Kind::Missing, payment, "")),
-            (Outcome::Unknown | Outcome::Failed, Due::Here) if payment.amount().is_none() => {
+            (Outcome::Done, ExpectedBooking::Here) => Some(Finding::of_payment(Kind::Missing, payment, "")),
+            (Outcome::Unknown | Outcome::Failed, ExpectedBooking::Here) if payment.amount().is_none() => {
                 let remark = "the log lacks the amount, and no line has a reference of the call";
                 open(Subject::Outcomes, Kind::NotCompared, remark)
             }
-            (Outcome::Unknown | Outcome::Failed, Due::Here) => {
+            (Outcome::Unknown | Outcome::Failed, ExpectedBooking::Here) => {
                 let remark = "that is no proof, so ask the bank before you answer";
                 Some(open(Subject::Outcomes, Kind::NotHappened, remark)?.answered("not-happened"))
             }

@@ -16,7 +16,7 @@ use crate::statement::money::{Currency, format};
 use crate::statement::words::{References, is_same_payee};
 
 /// All numbers are positions in the lists of lines and payments.
-pub(super) struct Pairs {
+pub(super) struct PaymentMatches {
     /// The statement line matched to each payment.
     pub(super) line_of: Vec<Option<usize>>,
     /// The payment matched to each statement line.
@@ -58,7 +58,7 @@ pub(super) fn has_money(payment: &Payment<'_>, (amount, currency): (Amount, Curr
     payment.amount() == Some(amount) && payment.currency.code() == currency.code()
 }
 
-impl Pairs {
+impl PaymentMatches {
     pub(super) fn find(payments: &[Payment<'_>], lines: &[Line], periods: &Periods) -> Self {
         let named = named(payments, lines.iter());
         let mut pairs = Self { line_of: vec![None; payments.len()], payment_of: vec![None; lines.len()], named };

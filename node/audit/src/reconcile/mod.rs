@@ -23,9 +23,9 @@ use crate::log::calls::{Calls, Outcome};
 use crate::record::Content;
 use crate::unchecked::Subject;
 pub use findings::{Finding, Kind};
-use judge::Judge;
+use judge::Reconciler;
 pub use ledger::{Ledger, place};
-use matching::Pairs;
+use matching::PaymentMatches;
 pub use options::{BOOKING_DAYS, CallOptions, MatchOptions, ReconcileOptions};
 use periods::Periods;
 pub use report::{LogSummary, Report, Settlement, StatementSummary};
@@ -45,14 +45,14 @@ pub fn reconcile(log: SignedFile<'_>, mut ledger: Ledger, options: &ReconcileOpt
     let assumption = doubts::assume_currency(&mut payments, &mut ledger, options.matching.currency)?;
     doubts::find_payee_columns(&mut ledger, &payments)?;
     let periods = Periods::new(&export, ledger.days(), &options.matching)?;
-    let pairs = Pairs::find(&payments, &ledger.lines, &periods);
+    let pairs = PaymentMatches::find(&payments, &ledger.lines, &periods);
     doubts::check_signs(&ledger, &payments, &pairs)?;
 
     let mut unchecked = ledger.unchecked();
     unchecked.add_all(&export.unchecked);
     unchecked.add(Subject::DaysOutsideLog, periods.days_outside(&export));
     unchecked.add(Subject::OtherTools, calls.all.iter().filter(|call| !call.is_of(&tools)).count());
-    let judge = Judge {
+    let judge = Reconciler {
         log: &export,
         payments: &payments,
         ledger: &ledger,

@@ -12,7 +12,7 @@ use quorate_proto::amount::Amount;
 
 use super::options::CallOptions;
 use super::periods::{ZONE_DAYS, days};
-use super::terms::{Terms, Tool};
+use super::terms::{PaymentDetails, ToolObservations};
 use crate::log::calls::{Call, Outcome};
 use crate::statement::iban::Iban;
 use crate::statement::money::Currency;
@@ -20,7 +20,7 @@ use crate::statement::money::Currency;
 /// One intended effect. Retries have the key of the first call, so they are one payment.
 pub(super) struct Payment<'a> {
     /// The call that is done, or else the last one that was made.
-    pub(super) call: &'a Call<Terms>,
+    pub(super) call: &'a Call<PaymentDetails>,
     /// The date of the first call, in UTC.
     pub(super) day: Date,
     /// The date of `call`.
@@ -63,7 +63,7 @@ pub(super) fn day(at: Timestamp) -> Date {
     jiff::Timestamp::from_millisecond(at.0).map_or(Date::MAX, |at| Offset::UTC.to_datetime(at).date())
 }
 
-pub(super) fn tools(all: &BTreeMap<String, Tool>, options: &CallOptions) -> anyhow::Result<Vec<String>> {
+pub(super) fn tools(all: &BTreeMap<String, ToolObservations>, options: &CallOptions) -> anyhow::Result<Vec<String>> {
     // Without any call, each payment of the statement is a finding.
     if all.is_empty() {
         return Ok(options.tools.clone());
@@ -84,20 +84,20 @@ pub(super) fn tools(all: &BTreeMap<String, Tool>, options: &CallOptions) -> anyh
     Ok(chosen)
 }
 
-fn check_arguments(tools: &[&Tool], options: &CallOptions) -> anyhow::Result<()> {
+fn check_arguments(tools: &[&ToolObservations], options: &CallOptions) -> anyhow::Result<()> {
     if let Some(error) = tools.iter().find_map(|tool| tool.error.as_ref()) {
         bail!("{error}");
     }
     let pointers = options.references.iter().map(|it| ("--reference", it));
     for (option, pointer) in pointers.chain(options.payee.iter().map(|it| ("--payee", it))) {
-        let may_have_it = |tool: &&Tool| tool.found_pointers.contains(pointer) || !tool.has_arguments;
+        let may_have_it = |tool: &&ToolObservations| tool.found_pointers.contains(pointer) || !tool.has_arguments;
         ensure!(tools.iter().any(may_have_it), "{option} {pointer}: no call has this argument");
     }
     Ok(())
 }
 
 /// Groups the calls of these tools into payments, oldest first.
-pub(super) fn collect<'a>(calls: &'a [Call<Terms>], tools: &[String], booking_days: u16) -> Vec<Payment<'a>> {
+pub(super) fn collect<'a>(calls: &'a [Call<PaymentDetails>], tools: &[String], booking_days: u16) -> Vec<Payment<'a>> {
     let mut payments = Vec::<Payment<'a>>::with_capacity(calls.len());
     let mut positions = BTreeMap::new();
     for call in calls.iter().filter(|call| call.is_of(tools)) {

@@ -24,7 +24,7 @@ pub(super) struct Periods {
 
 /// Where the line of a call can be.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Due {
+pub(super) enum ExpectedBooking {
     MaybeEarlier,
     Here,
     MaybeLater,
@@ -59,16 +59,16 @@ impl Periods {
         Ok(Self { log_start, log_end, statement_start: start, statement_end: end, booking_days })
     }
 
-    pub(super) fn due(&self, payment: &Payment<'_>) -> Due {
+    pub(super) fn due(&self, payment: &Payment<'_>) -> ExpectedBooking {
         // If a much later retry counted from its first try, no pair of statements would ever judge it.
         let is_late_retry = days(payment.day, payment.last_day) > self.booking_days;
         let start = if is_late_retry { payment.last_start } else { payment.start() };
         if start < self.statement_start {
-            Due::MaybeEarlier
+            ExpectedBooking::MaybeEarlier
         } else if days(payment.last_day, self.statement_end) < self.booking_days {
-            Due::MaybeLater
+            ExpectedBooking::MaybeLater
         } else {
-            Due::Here
+            ExpectedBooking::Here
         }
     }
 

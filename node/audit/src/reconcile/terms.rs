@@ -40,7 +40,7 @@ const PAYER_WORDS: [&str; 7] = ["from", "source", "sender", "origin", "debit", "
 /// Maximum number of ids taken from one tool result.
 const IDS_MAX: usize = 8;
 
-pub(super) struct Terms {
+pub(super) struct PaymentDetails {
     /// The amount. `None` if it is hashed or erased, or the call has none, as for a full refund.
     pub(super) amount: Option<Amount>,
     pub(super) currency: Currency,
@@ -62,7 +62,7 @@ enum CallResult {
 
 /// What all calls of one tool have shown.
 #[derive(Default)]
-pub(super) struct Tool {
+pub(super) struct ToolObservations {
     /// Whether a call has an amount, or a hashed argument that can be one.
     has_amounts: bool,
     /// Whether any call is not erased.
@@ -76,10 +76,10 @@ pub(super) struct Tool {
 pub(super) struct TermsReader<'a> {
     options: &'a CallOptions,
     amounts: AmountReader<'a>,
-    pub(super) tools: BTreeMap<String, Tool>,
+    pub(super) tools: BTreeMap<String, ToolObservations>,
 }
 
-impl Tool {
+impl ToolObservations {
     pub(super) fn may_pay(&self) -> bool {
         self.has_amounts || self.error.is_some() || !self.has_arguments
     }
@@ -91,7 +91,7 @@ impl<'a> TermsReader<'a> {
         Self { options, amounts: AmountReader::new(options, currency), tools: BTreeMap::new() }
     }
 
-    pub(super) fn read(&mut self, entry: &AuditEntry) -> Terms {
+    pub(super) fn read(&mut self, entry: &AuditEntry) -> PaymentDetails {
         let options = self.options;
         let arguments = entry.arguments.json().unwrap_or(&Value::Null);
         let money = self.amounts.read(entry, arguments);
@@ -114,7 +114,7 @@ impl<'a> TermsReader<'a> {
             .filter_map(|value| value.as_str().map(str::to_owned).or_else(|| Some(value.as_number()?.canonical())))
             .collect::<Vec<_>>();
         let payee = payees.into_iter().filter_map(Value::as_str).find(is_known);
-        Terms {
+        PaymentDetails {
             amount,
             currency,
             payee: payee.map(Box::from),
@@ -127,7 +127,7 @@ impl<'a> TermsReader<'a> {
     }
 }
 
-impl Terms {
+impl PaymentDetails {
     /// The ids of the result, and the idempotency key.
     pub(super) fn ids(&self) -> impl Iterator<Item = &str> {
         let of_result = match &self.result {
@@ -138,7 +138,7 @@ impl Terms {
     }
 }
 
-impl Details for Terms {
+impl Details for PaymentDetails {
     fn finish(&mut self, result: &str) {
         let CallResult::Awaited { arguments } = &self.result else { return };
         let is_id = |word: &&str| {

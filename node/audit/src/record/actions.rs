@@ -62,7 +62,7 @@ impl Action {
 }
 
 /// The arguments that a rule judges: those of one tool in one step.
-struct Judged<'a> {
+struct JudgedArguments<'a> {
     rule: ActionRule,
     /// The feature level by which the shard has read them.
     level: u32,
@@ -284,10 +284,10 @@ impl Actions {
         Ok(())
     }
 
-    fn judged(&self, own: &Action, queue: &[u64], rule: &RecordedRule) -> Option<Judged<'_>> {
+    fn judged(&self, own: &Action, queue: &[u64], rule: &RecordedRule) -> Option<JudgedArguments<'_>> {
         let queue: BTreeSet<_> = queue.iter().collect();
         let level = u32::try_from(rule.level.get().unwrap_or(0)).ok()?;
-        let mut judged = Judged {
+        let mut judged = JudgedArguments {
             rule: ActionRule::from_record(&rule.bound)?,
             level,
             queued: Vec::new(),
@@ -307,7 +307,7 @@ impl Actions {
     }
 }
 
-impl Judged<'_> {
+impl JudgedArguments<'_> {
     fn is_masked(&self, check: &Check) -> bool {
         self.secrets.into_iter().flatten().any(|pointer| overlaps(&check.pointer, pointer))
     }

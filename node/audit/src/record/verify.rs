@@ -71,7 +71,7 @@ pub(crate) fn verify_each(
     trusted: Option<&BTreeSet<String>>,
     visit: &mut dyn FnMut(&Line<'_>),
 ) -> Result<Report, Fault> {
-    let (mut chain, mut number, mut facts) = (Chain::default(), 0, Facts::default());
+    let (mut chain, mut number, mut facts) = (Chain::default(), 0, FileSummary::default());
     let mut signed: Option<SignatureLine> = None;
     // A followed log has several signatures. The first says where it starts.
     let mut first_signed: Option<SignatureLine> = None;
@@ -178,7 +178,7 @@ fn read_hex(text: &str) -> Option<[u8; 64]> {
 
 /// What the lines so far say.
 #[derive(Default)]
-struct Facts {
+struct FileSummary {
     run: Option<String>,
     organization: Option<String>,
     version: Option<VersionLine>,
@@ -198,7 +198,7 @@ struct OpenFile {
     hash: Sha256,
 }
 
-impl Facts {
+impl FileSummary {
     fn add(&mut self, Line { kind, fields, entry, .. }: &Line<'_>) -> Result<(), String> {
         match kind {
             Some(LineKind::Run) => {

@@ -9,7 +9,7 @@ use quorate_proto::amount::Amount;
 use super::Source;
 use super::columns::Columns;
 use super::money::{Currency, digits, format};
-use super::pages::{Break, Link, Side};
+use super::pages::{PageBreak, PageLink, Side};
 use super::table::{Format, Row, Table};
 
 /// The columns that options can name.
@@ -36,7 +36,7 @@ pub(super) struct BankFile {
 #[derive(Default)]
 pub(crate) struct Completeness {
     pub(crate) balances: Vec<Balances>,
-    pub(crate) breaks: Vec<Break>,
+    pub(crate) breaks: Vec<PageBreak>,
     /// How many statements lack their opening or their closing balance.
     pub(crate) without_balances: usize,
 }
@@ -148,8 +148,8 @@ impl BankFile {
         let opening = self.opening.take();
         for (side, balance) in [(Side::Start, opening), (Side::End, closing)] {
             if let Some(Balance { amount, currency, is_interim: true, .. }) = balance {
-                let interim = Link::InterimBalance { account: self.account.clone(), currency, amount };
-                self.completeness.breaks.push(Break { line, side, link: interim });
+                let interim = PageLink::InterimBalance { account: self.account.clone(), currency, amount };
+                self.completeness.breaks.push(PageBreak { line, side, link: interim });
             }
         }
         let Some((opening, closing)) = opening.zip(closing) else {

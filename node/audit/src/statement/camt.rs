@@ -9,7 +9,7 @@ use quorate_proto::amount::Amount;
 
 use super::bank::{Balance, BankFile, Booking, Position, Remittance, signed_amount};
 use super::money::Currency;
-use super::pages::{Break, Link, Side};
+use super::pages::{PageBreak, PageLink, Side};
 use super::xml::{self, Element};
 
 const TEXTS: [&str; 5] = [
@@ -83,11 +83,11 @@ fn close(file: &mut BankFile, statement: &Element) -> anyhow::Result<()> {
 }
 
 /// `account` is `None` for the pagination of the whole message.
-fn page_breaks(pagination: &Element, account: Option<&str>) -> anyhow::Result<Vec<Break>> {
+fn page_breaks(pagination: &Element, account: Option<&str>) -> anyhow::Result<Vec<PageBreak>> {
     let page = number(pagination, &["PgNb"]).with_context(|| lacks(pagination, "a number in <PgNb>"))?;
     let new = |side, number| {
-        let link = Link::Page { account: account.map(str::to_owned), number };
-        Break { line: pagination.line, side, link }
+        let link = PageLink::Page { account: account.map(str::to_owned), number };
+        PageBreak { line: pagination.line, side, link }
     };
     let start = (page > 1).then(|| new(Side::Start, page - 1));
     let end = matches!(pagination.first(&["LastPgInd"]), "false" | "0").then(|| new(Side::End, page));

@@ -8,7 +8,7 @@ use quorate_proto::amount::Amount;
 use super::columns::{Columns, currency_in, label, only};
 use super::filters::Filters;
 use super::iban::Iban;
-use super::money::{self, Currency, Written};
+use super::money::{self, CellAmount, Currency};
 use super::options::Sign;
 use super::table::{DATE_ORDERS, Format, Row, Table, is_date};
 use super::words::fold;
@@ -60,7 +60,7 @@ pub(super) fn read(table: Table, source: &Source<'_>, lines: &mut Vec<Line>) -> 
     let mut pending = Vec::new();
     lines.reserve(rows.len());
     for ((row, date), written) in rows.iter().zip(dates).zip(amounts) {
-        let instructed = columns.instructed.and_then(|at| Written::read(row.cell(at), '.'));
+        let instructed = columns.instructed.and_then(|at| CellAmount::read(row.cell(at), '.'));
         let line = Line {
             file: source.file,
             number: row.line,
@@ -162,7 +162,7 @@ fn is_sum(row: &Row) -> bool {
 }
 
 /// Why a column has no values.
-enum Unreadable<'a> {
+enum ColumnError<'a> {
     /// No format fits all rows up to this one.
     Invalid(&'a Row),
     /// Several formats fit all rows, and give different values for this one.
@@ -173,31 +173,31 @@ fn read_column<'a, F: Copy, T: PartialEq>(
     rows: &[&'a Row],
     formats: &[F],
     read: impl Fn(&Row, F) -> Option<T>,
-) -> Result<Vec<T>, Unreadable<'a>> {
+) -> Result<Vec<T>, ColumnError<'a>> {
     let (mut best, mut is_complete) = (Vec::new(), false);
     for format in formats {
         let values: Vec<_> = rows.iter().map_while(|row| read(row, *format)).collect();
         if is_complete && values.len() == rows.len() {
             if let Some(at) = values.iter().zip(&best).position(|(one, other)| one != other) {
-                return Err(Unreadable::Ambiguous(rows[at]));
+                return Err(ColumnError::Ambiguous(rows[at]));
             }
         } else if values.len() >= best.len() {
             is_complete = values.len() == rows.len();
             best = values;
         }
     }
-    if is_complete { Ok(best) } else { Err(Unreadable::Invalid(rows[best.len()])) }
+    if is_complete { Ok(best) } else { Err(ColumnError::Invalid(rows[best.len()])) }
 }
 
 fn read_dates(rows: &[&Row], at: usize, given: Option<DateOrder>) -> anyhow::Result<Vec<Date>> {
     let orders = given.as_ref().map_or(&DATE_ORDERS[..], std::slice::from_ref);
     read_column(rows, orders, |row, order| date_in_order(row.cell(at), order)).or_else(|error| match error {
-        Unreadable::Invalid(row) => bail!(
+        ColumnError::Invalid(row) => bail!(
             "line {}: the date “{}” has another order than the lines before it or --date-order",
             row.line,
             row.cell(at)
         ),
-        Unreadable::Ambiguous(row) => bail!(
+        ColumnError::Ambiguous(row) => bail!(
             "line {}: the date “{}” has more than one meaning; set --date-order to dmy, mdy or ymd",
             row.line,
             row.cell(at)
@@ -205,25 +205,25 @@ fn read_dates(rows: &[&Row], at: usize, given: Option<DateOrder>) -> anyhow::Res
     })
 }
 
-fn read_amounts(rows: &[&Row], columns: &Columns, given: Option<char>) -> anyhow::Result<Vec<Written>> {
+fn read_amounts(rows: &[&Row], columns: &Columns, given: Option<char>) -> anyhow::Result<Vec<CellAmount>> {
     let credit = |row: &Row| {
         let is_debited = row.cell(columns.amount).chars().any(|c| c.is_numeric() && c != '0');
         columns.credit.filter(|at| !is_debited && has_digit(row.cell(*at)))
     };
     let read = |row: &Row, mark| match credit(row) {
-        Some(at) => Written::read(row.cell(at), mark).map(|written| Written { is_debit: Some(false), ..written }),
-        None => Written::read(row.cell(columns.amount), mark),
+        Some(at) => CellAmount::read(row.cell(at), mark).map(|written| CellAmount { is_debit: Some(false), ..written }),
+        None => CellAmount::read(row.cell(columns.amount), mark),
     };
     let marks = given.as_ref().map_or(&['.', ','][..], std::slice::from_ref);
     read_column(rows, marks, read).or_else(|error| {
-        let (Unreadable::Invalid(row) | Unreadable::Ambiguous(row)) = error;
+        let (ColumnError::Invalid(row) | ColumnError::Ambiguous(row)) = error;
         let (line, text) = (row.line, row.cell(credit(row).unwrap_or(columns.amount)));
         match error {
-            Unreadable::Invalid(_) => bail!(
+            ColumnError::Invalid(_) => bail!(
                 "line {line}: “{text}” is no amount, or has another decimal mark than the lines before it; correct it, or check \
                  --amount-column and --decimal-mark"
             ),
-            Unreadable::Ambiguous(_) => {
+            ColumnError::Ambiguous(_) => {
                 bail!("line {line}: the amount “{text}” has more than one meaning; set --decimal-mark to point or comma")
             }
         }
@@ -237,7 +237,12 @@ fn read_currency(row: &Row, column: Option<usize>) -> anyhow::Result<Currency> {
     Currency::read(text).with_context(|| format!("line {}: “{text}” is no currency; check --currency-column", row.line))
 }
 
-fn direction(rows: &[&Row], amounts: &[Written], columns: &Columns, given: Option<Sign>) -> anyhow::Result<Direction> {
+fn direction(
+    rows: &[&Row],
+    amounts: &[CellAmount],
+    columns: &Columns,
+    given: Option<Sign>,
+) -> anyhow::Result<Direction> {
     if let Some(sign) = given {
         return Ok(Direction::Sign(sign));
     }
@@ -255,7 +260,7 @@ fn direction(rows: &[&Row], amounts: &[Written], columns: &Columns, given: Optio
 }
 
 impl Direction {
-    fn is_payment(self, row: &Row, written: &Written) -> bool {
+    fn is_payment(self, row: &Row, written: &CellAmount) -> bool {
         written.is_debit.unwrap_or_else(|| match self {
             Self::Sign(sign) => written.is_negative == (sign == Sign::Negative),
             Self::Column(at) => money::is_debit(row.cell(at)) == Some(true),

@@ -39,7 +39,7 @@ pub enum Currency {
 
 /// The content of a cell with an amount.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Written {
+pub(crate) struct CellAmount {
     /// The amount, without its sign.
     pub(crate) size: Amount,
     pub(crate) is_negative: bool,
@@ -109,7 +109,7 @@ pub(crate) fn is_debit(word: &str) -> Option<bool> {
     if is_in(&DEBIT_WORDS) { Some(true) } else { is_in(&CREDIT_WORDS).then_some(false) }
 }
 
-impl Written {
+impl CellAmount {
     /// Reads `-1.234,50 €`, `(48.00)`, `48.00-`, `EUR 48`, `48.00 DR` and the like.
     pub(crate) fn read(cell: &str, mark: char) -> Option<Self> {
         let cell = plain_cell(cell);

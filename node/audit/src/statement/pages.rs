@@ -1,6 +1,6 @@
 //! Checks that no page of a long statement is missing. Its pages can be in several files, in any order.
 //!
-//! A page that is not the last one has a [`Break`] at its end, and the next page has an equal one at its start.
+//! A page that is not the last one has a [`PageBreak`] at its end, and the next page has an equal one at its start.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::money::Currency;
 
 /// What both sides of a page break have in common.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Link {
+pub(super) enum PageLink {
     InterimBalance {
         account: String,
         currency: Currency,
@@ -31,15 +31,15 @@ pub(super) enum Side {
 }
 
 /// A field by which a page says that another one comes before or after it.
-pub(crate) struct Break {
+pub(crate) struct PageBreak {
     /// The line number, which both breaks of a page share.
     pub(super) line: u64,
     pub(super) side: Side,
-    pub(super) link: Link,
+    pub(super) link: PageLink,
 }
 
 /// Each break comes with the name of its file.
-pub(crate) fn check_breaks<'a>(all: impl Iterator<Item = (&'a str, &'a Break)>) -> anyhow::Result<()> {
+pub(crate) fn check_breaks<'a>(all: impl Iterator<Item = (&'a str, &'a PageBreak)>) -> anyhow::Result<()> {
     let mut by_link = BTreeMap::<_, Vec<_>>::new();
     for (file, found) in all {
         by_link.entry(&found.link).or_default().push((file, found));

@@ -6,7 +6,7 @@ use jiff::civil::Date;
 use quorate_model::input::{DateOrder, date_in_order};
 
 use super::columns::{Columns, is_header, position};
-use super::money::Written;
+use super::money::CellAmount;
 use super::options::StatementOptions;
 use super::{Completeness, Source};
 
@@ -158,7 +158,7 @@ fn check_quotes(row: &Row, file: &str, columns: &Columns, delimiter: u8) -> anyh
     );
     // Two stray quotes look like a memo. But without them, the lines are more bookings than the row is.
     let is_booking = |other: &Row| {
-        let is_amount = |at: usize| ['.', ','].into_iter().any(|mark| Written::read(other.cell(at), mark).is_some());
+        let is_amount = |at: usize| ['.', ','].into_iter().any(|mark| CellAmount::read(other.cell(at), mark).is_some());
         other.width() >= row.width() && is_date(other.cell(columns.date)) && is_amount(columns.amount)
     };
     let bookings = rows(&source.replace('"', ""), delimiter).flatten().filter(is_booking).count();

@@ -1,6 +1,6 @@
 //! Prints who has approved the calls of an audit log.
 
-use quorate_audit::log::{Approvals, BrokenRule, Counts, Exception, MadeByHand, Override};
+use quorate_audit::log::{ApprovalCounts, Approvals, BrokenRule, MadeByHand, Override, UnapprovedCall};
 use quorate_model::sentence::quantity;
 
 use crate::output::terminal::complete_table;
@@ -64,8 +64,8 @@ fn print_made_by_hand(all: &[MadeByHand]) {
 }
 
 fn print_tables(approvals: &Approvals) {
-    let row = |(tool, counts): (&String, &Counts)| {
-        let Counts { calls, approved_by_others: others, approved_by_requester: own, not_approved } = counts;
+    let row = |(tool, counts): (&String, &ApprovalCounts)| {
+        let ApprovalCounts { calls, approved_by_others: others, approved_by_requester: own, not_approved } = counts;
         [tool.clone(), calls.to_string(), others.to_string(), own.to_string(), not_approved.to_string()]
     };
     let header = ["TOOL", "CALLS", "APPROVED BY OTHERS", "BY THE REQUESTER", "BY NOBODY"];
@@ -83,14 +83,14 @@ fn print_tables(approvals: &Approvals) {
     if unknown > 0 {
         println!("Of these, {unknown} may have had approvals that a restore has lost. --rules accepts that.");
     }
-    let row = |call: &Exception| {
+    let row = |call: &UnapprovedCall| {
         [call.at.clone(), call.id.to_string(), call.tool.clone(), call.requester.clone(), approvers_text(call)]
     };
     let header = ["BEGAN", "CALL", "TOOL", "REQUESTER", "APPROVED BY"];
     println!("{}", complete_table(header, &approvals.exceptions.iter().map(row).collect::<Vec<_>>()));
 }
 
-fn approvers_text(call: &Exception) -> String {
+fn approvers_text(call: &UnapprovedCall) -> String {
     if !call.approved_by.is_empty() {
         call.approved_by.join(", ")
     } else if call.passed_approval_if {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use quorate_audit::log::{Comparison, Demands, Export, Verification, VerifiedFile, VerifyOptions, verify};
+use quorate_audit::log::{ApprovalRequirements, Comparison, Export, Verification, VerifiedFile, VerifyOptions, verify};
 use quorate_audit::record::{Content, Coverage, Rule};
 use quorate_model::sentence::quantity;
 use serde_json::{Value, json};
@@ -32,7 +32,7 @@ pub(super) struct Verify {
 
 impl Verify {
     pub(super) fn run(self, as_json: bool) -> anyhow::Result<()> {
-        let demands = Demands { four_eyes: self.four_eyes, rules: self.rules };
+        let demands = ApprovalRequirements { four_eyes: self.four_eyes, rules: self.rules };
         let options = VerifyOptions { trust: self.trust.read()?, tools: self.tools, demands };
         let verification = verify(open(&self.file)?, self.other.as_deref().map(open).transpose()?, &options)?;
         if as_json {

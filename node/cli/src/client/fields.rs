@@ -4,7 +4,7 @@ use agentprocess::FieldType;
 use agentprocess::json::{Object, Value};
 use anyhow::{anyhow, bail};
 use jiff::tz::TimeZone;
-use quorate_model::input::{self, Declared, Unclear};
+use quorate_model::input::{self, FieldSpec, InputError};
 use quorate_model::view::{AsView, INPUTS_SCHEME, exact_object};
 use quorate_views::server::{ListAnswer, ListedProcess};
 use similar::get_close_matches;
@@ -16,22 +16,22 @@ use crate::output::terminal::{ask, is_interactive, line};
 const SIMILARITY: f32 = 0.6;
 
 /// A value on the command line.
-pub(crate) type Given = (String, String);
+pub(crate) type FieldArgument = (String, String);
 
-pub(crate) fn parse_value(text: &str) -> Result<Given, String> {
+pub(crate) fn parse_value(text: &str) -> Result<FieldArgument, String> {
     let (name, value) = text.split_once('=').ok_or("must be NAME=VALUE")?;
     Ok((name.to_owned(), value.to_owned()))
 }
 
 /// Asks a question, and returns the answer.
-type Ask<'a> = &'a mut dyn FnMut(&str) -> anyhow::Result<String>;
+type PromptFn<'a> = &'a mut dyn FnMut(&str) -> anyhow::Result<String>;
 
 /// The values with the declared types. The server checks them, and reports all issues together.
-pub(crate) fn values(declared: &Object, given: &[Given]) -> anyhow::Result<Object> {
+pub(crate) fn values(declared: &Object, given: &[FieldArgument]) -> anyhow::Result<Object> {
     values_or_ask(declared, given, is_interactive())
 }
 
-fn values_or_ask(declared: &Object, given: &[Given], can_ask: bool) -> anyhow::Result<Object> {
+fn values_or_ask(declared: &Object, given: &[FieldArgument], can_ask: bool) -> anyhow::Result<Object> {
     let (mut values, zone) = (Object::new(), TimeZone::system());
     for (name, text) in given {
         if values.get(name).is_some() {
@@ -41,7 +41,7 @@ fn values_or_ask(declared: &Object, given: &[Given], can_ask: bool) -> anyhow::R
             let names: Vec<_> = declared.iter().map(|(name, _)| name).collect();
             bail!("there is no field {name}{}", suggestion(name, &names));
         };
-        let field = Declared::parse(shape);
+        let field = FieldSpec::parse(shape);
         let value = match read_value(name, &field, text, &zone) {
             Ok(value) => value,
             Err(unclear) if unclear.readings.is_empty() => {
@@ -70,7 +70,7 @@ fn values_or_ask(declared: &Object, given: &[Given], can_ask: bool) -> anyhow::R
 }
 
 /// Reads a text as the forms do. Says how, if it was converted: the person cannot see the time zone otherwise.
-fn read_value(name: &str, field: &Declared, text: &str, zone: &TimeZone) -> Result<Value, Unclear> {
+fn read_value(name: &str, field: &FieldSpec, text: &str, zone: &TimeZone) -> Result<Value, InputError> {
     let read_text = if field.kind == FieldType::List { input::read_list } else { input::read };
     let value = read_text(field, text, zone)?;
     if value != input::value(field.kind, text) {
@@ -80,7 +80,13 @@ fn read_value(name: &str, field: &Declared, text: &str, zone: &TimeZone) -> Resu
 }
 
 /// Asks which reading is meant.
-fn choose(name: &str, field: &Declared, unclear: &Unclear, zone: &TimeZone, ask: Ask<'_>) -> anyhow::Result<Value> {
+fn choose(
+    name: &str,
+    field: &FieldSpec,
+    unclear: &InputError,
+    zone: &TimeZone,
+    ask: PromptFn<'_>,
+) -> anyhow::Result<Value> {
     let choices = unclear.readings.iter().zip('a'..='z');
     let labels: Vec<_> = choices.clone().map(|(reading, letter)| format!("{letter}) {}", reading.label)).collect();
     let question = line(&format!("{name}: {}. Do you mean {}?", unclear.message, labels.join(" or ")));
@@ -97,9 +103,9 @@ pub(crate) fn ask_for_missing(declared: &Object, values: &mut Object) -> anyhow:
     ask_in(&TimeZone::system(), declared, values, &mut ask)
 }
 
-fn ask_in(zone: &TimeZone, declared: &Object, values: &mut Object, ask: Ask<'_>) -> anyhow::Result<()> {
+fn ask_in(zone: &TimeZone, declared: &Object, values: &mut Object, ask: PromptFn<'_>) -> anyhow::Result<()> {
     for (name, shape) in declared.iter() {
-        let field = Declared::parse(shape);
+        let field = FieldSpec::parse(shape);
         let choices = if field.choices.is_empty() { String::new() } else { format!(": {}", field.choices.join(", ")) };
         let optional = if field.is_optional { ", optional" } else { "" };
         let mut question = format!("{name} ({}{choices}{optional}) {}", field.kind.as_str(), field.help);

@@ -8,7 +8,7 @@ use anyhow::Context;
 use quorate_model::admin::{ErrorBody, ErrorDetails};
 use quorate_model::bindings::{refuses_new_version, sentences, unapproved_writes, unchecked_routes};
 use quorate_model::view::instruction::in_utc;
-use quorate_model::view::shown::Titled;
+use quorate_model::view::shown::FormatWithTitles;
 use quorate_proto::controls::{Controls, Gates};
 use quorate_service::api::tools;
 use quorate_service::operations::PROFILES;
@@ -97,7 +97,7 @@ impl ProcessFile {
         }
         println!("The process {process} is valid. Its content hash is {hash}");
         // The file may leave out the steps, so its author sees here which ones were inferred.
-        for rule in sentences::actions(&rules.tools, &Titled(&in_utc, &rules.titles)) {
+        for rule in sentences::actions(&rules.tools, &FormatWithTitles(&in_utc, &rules.titles)) {
             println!("actions: {}", line(&rule));
         }
         for warning in &warnings {

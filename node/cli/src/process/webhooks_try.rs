@@ -7,7 +7,7 @@ use agentprocess::json::{Object, Value};
 use agentprocess::{IssueList, Process};
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use quorate_model::inbound::{self, Content, Delivery, Headers, Inputs, Request, Wish};
+use quorate_model::inbound::{self, Content, Delivery, Headers, Inputs, Intent, Request};
 use quorate_proto::bindings::{InboundAction, InboundWebhook};
 use quorate_proto::inbound::InboundMode;
 use quorate_service::api::webhooks::{BODY_BYTES_MAX, check_signature};
@@ -119,9 +119,9 @@ fn outcome(result: &str, id: Option<String>, reason: String) -> Object {
 
 fn judge(Delivery { id, wish }: Delivery, webhook: &InboundWebhook, process: &Process, key: Option<&str>) -> Object {
     let (note, Content { fields, absent, target, is_test_only }) = match wish {
-        Wish::Act(content) => (content.note(), content),
-        Wish::Ignored(reason) => return outcome("ignored", id, reason),
-        Wish::Invalid(refusal) => return outcome("refused", id, refusal.message),
+        Intent::Act(content) => (content.note(), content),
+        Intent::Ignored(reason) => return outcome("ignored", id, reason),
+        Intent::Invalid(refusal) => return outcome("refused", id, refusal.message),
     };
     let action = match &webhook.action {
         InboundAction::EventByRun { name, .. } if is_test_only && webhook.modes.fixed != Some(InboundMode::Live) => {

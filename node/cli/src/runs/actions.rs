@@ -3,7 +3,7 @@
 use anyhow::Context;
 use quorate_model::view::allowed::Allowed;
 use quorate_model::view::instruction::in_utc;
-use quorate_model::view::shown::{Named, Titled};
+use quorate_model::view::shown::{FormatWithNames, FormatWithTitles};
 use quorate_model::view::{self, ACTIONS_SCHEME, Actions, Journal, RunContext, RunView};
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
@@ -22,7 +22,8 @@ pub(crate) async fn show(mcp: &Mcp, run: &str) -> anyhow::Result<()> {
     let actions = view::actions::read(&json)?;
     let names = names(mcp, &actions).await;
     mcp.print(&json, |_: &IgnoredAny| {
-        let text = Allowed::of_run(&actions, &Named(&Titled(&in_utc, &context.titles), &names)).to_text();
+        let text =
+            Allowed::of_run(&actions, &FormatWithNames(&FormatWithTitles(&in_utc, &context.titles), &names)).to_text();
         println!("{}", if text.is_empty() { "the run has no action" } else { &text });
     })
 }

@@ -32,7 +32,7 @@ use self::view::{context, run_text, state_text};
 use self::watch::watch;
 use crate::client::Connection;
 use crate::client::fields::{
-    Given, ask_for_missing, inputs_of, inputs_of_version, parse_value, show, values, warn_of_unknown_process,
+    FieldArgument, ask_for_missing, inputs_of, inputs_of_version, parse_value, show, values, warn_of_unknown_process,
 };
 use crate::client::mcp::{Mcp, read};
 use crate::client::upload::{file_inputs, upload_inputs};
@@ -121,7 +121,7 @@ struct List {
     state: Option<State>,
     /// Only runs with this input. Can be repeated
     #[arg(long = "input", value_name = "NAME=VALUE", value_parser = parse_value, requires = "process")]
-    inputs: Vec<Given>,
+    inputs: Vec<FieldArgument>,
     /// How many at most
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u64).range(1..=10_000))]
     limit: u64,
@@ -141,7 +141,7 @@ struct Start {
     process: String,
     /// Inputs. Lists and objects are JSON, such as 'tags=[1, 2]'. A file is @PATH, such as pdf=@invoice.pdf
     #[arg(value_name = "NAME=VALUE", value_parser = parse_value)]
-    inputs: Vec<Given>,
+    inputs: Vec<FieldArgument>,
     /// Version of the process (default: the latest)
     #[arg(long, value_name = "N")]
     version: Option<u32>,

@@ -4,7 +4,7 @@ use agentprocess::json::Object;
 use quorate_model::story::{Act, Entry, Fact, PROPOSED, Story, Wording};
 use quorate_model::view::allowed::Allowed;
 use quorate_model::view::instruction::in_utc;
-use quorate_model::view::shown::{self, Cell, Table, Titled};
+use quorate_model::view::shown::{self, Cell, FormatWithTitles, Table};
 use quorate_model::view::{Evidence, Journal, RunContext, RunView, held_call};
 use quorate_views::View;
 
@@ -76,8 +76,8 @@ impl StoryText<'_> {
         if story.is_complete { String::new() } else { format!("\n\nEarlier tries are left out. {advice}") }
     }
 
-    fn format(&self) -> Titled<'_> {
-        Titled(&in_utc, &self.context.titles)
+    fn format(&self) -> FormatWithTitles<'_> {
+        FormatWithTitles(&in_utc, &self.context.titles)
     }
 
     fn story(&self) -> Story {

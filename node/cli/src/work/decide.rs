@@ -21,7 +21,7 @@ use super::amend::AmendOptions;
 use super::find;
 use super::proposal::{confirm_shown, proposal};
 use crate::client::Connection;
-use crate::client::fields::{Given, ask_for_missing, parse_value, values};
+use crate::client::fields::{FieldArgument, ask_for_missing, parse_value, values};
 use crate::client::mcp::Mcp;
 use crate::client::upload::upload;
 use crate::output::terminal::{ask, confirm, is_interactive, line};
@@ -50,7 +50,7 @@ pub(super) struct Decide {
     reference: Option<String>,
     /// With completed: a result. Can be repeated
     #[arg(long = "output", value_name = "NAME=VALUE", value_parser = parse_value)]
-    outputs: Vec<Given>,
+    outputs: Vec<FieldArgument>,
     /// With completed: a file as evidence. Can be repeated
     #[arg(long = "file", value_name = "FILE")]
     files: Vec<PathBuf>,

@@ -8,7 +8,7 @@ use jiff::ZonedDateTime;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use quorate_model::admin::{AbsentPerson, AssignedTo, DeputyList, RemoveDeputyRequest, SetDeputyRequest};
-use quorate_model::input::{self, Declared};
+use quorate_model::input::{self, FieldSpec};
 use reqwest::Method;
 
 use crate::client::Client;
@@ -81,7 +81,7 @@ impl Deputy {
 /// Parses a typed time into RFC 3339. A date means the start of that day in `zone`.
 fn read_time(option: &str, typed: &str, zone: &TimeZone) -> anyhow::Result<String> {
     let has_time = typed.contains(':');
-    let declared = Declared::parse(&Value::from(if has_time { "datetime" } else { "date" }));
+    let declared = FieldSpec::parse(&Value::from(if has_time { "datetime" } else { "date" }));
     let value = match input::read(&declared, typed, zone) {
         Ok(value) => value,
         // Scripts can pass any year.

@@ -3,7 +3,7 @@
 use anyhow::{Context, ensure};
 use quorate_model::view::allowed::Allowed;
 use quorate_model::view::instruction::in_utc;
-use quorate_model::view::shown::{Named, Titled};
+use quorate_model::view::shown::{FormatWithNames, FormatWithTitles};
 use quorate_model::view::{self, Actions, RunContext, WorkItem};
 use quorate_proto::question::Offer;
 use quorate_service::api::ACTIONS_PROFILE;
@@ -41,7 +41,7 @@ pub(super) async fn proposal(mcp: &Mcp, item: &WorkItem, context: &RunContext) -
     let Some(stored) = stored_of_item(mcp, item).await? else { return Ok(None) };
     let actions = view::actions::read(&stored)?;
     let names = names(mcp, &actions).await;
-    let allowed = Allowed::of(&actions, &Named(&Titled(&in_utc, &context.titles), &names));
+    let allowed = Allowed::of(&actions, &FormatWithNames(&FormatWithTitles(&in_utc, &context.titles), &names));
     Ok((!allowed.is_empty()).then_some(Proposal { actions, allowed }))
 }
 

@@ -12,7 +12,7 @@ use super::topology::Topology;
 
 /// How this node treats a removed one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Treatment {
+enum RemovedPeerPolicy {
     Connect,
     /// Accept its connections, and open none.
     Accept,
@@ -33,13 +33,13 @@ impl LocalMembers {
         Self { members, is_incomplete: replicas.iter().any(|replica| !replica.members().contains(&node)) }
     }
 
-    fn treatment(&self, topology: &Topology, removed: u64, address: &str) -> Treatment {
+    fn treatment(&self, topology: &Topology, removed: u64, address: &str) -> RemovedPeerPolicy {
         let is_needed = self.members.contains(&removed) || topology.is_placed(removed);
         let has_successor = topology.nodes.iter().any(|(_, row)| !row.removed && row.node.address == address);
         match (is_needed, has_successor) {
-            (true, false) => Treatment::Connect,
-            (false, _) if !self.is_incomplete => Treatment::Refuse,
-            (true | false, _) => Treatment::Accept,
+            (true, false) => RemovedPeerPolicy::Connect,
+            (false, _) if !self.is_incomplete => RemovedPeerPolicy::Refuse,
+            (true | false, _) => RemovedPeerPolicy::Accept,
         }
     }
 }
@@ -50,18 +50,18 @@ impl ClusterMember {
         let local = LocalMembers::new(groups.node(), &groups.stats());
         for (number, row) in &topology.nodes {
             let address = &row.node.address;
-            match if row.removed { local.treatment(topology, *number, address) } else { Treatment::Connect } {
-                Treatment::Connect => {
+            match if row.removed { local.treatment(topology, *number, address) } else { RemovedPeerPolicy::Connect } {
+                RemovedPeerPolicy::Connect => {
                     self.peers.accept(*number);
                     if !self.peers.knows(*number) {
                         self.peers.put(*number, address);
                     }
                 }
-                Treatment::Accept => {
+                RemovedPeerPolicy::Accept => {
                     self.peers.accept(*number);
                     self.peers.forget(*number);
                 }
-                Treatment::Refuse => self.peers.remove(*number),
+                RemovedPeerPolicy::Refuse => self.peers.remove(*number),
             }
         }
     }
@@ -95,7 +95,7 @@ mod tests {
     use quorate_proto::GroupId;
 
     use super::super::gate_tests::{set, topology};
-    use super::Treatment::{Accept, Connect, Refuse};
+    use super::RemovedPeerPolicy::{Accept, Connect, Refuse};
     use super::*;
 
     /// Node 4 decides about the removed node 1.

@@ -19,8 +19,8 @@ use quorate_raft::raft::{CatchUpLog, MemberChange, NodeHealth, RaftGroups, Repli
 use tokio::task::JoinHandle;
 
 use super::bootstrap::{BootstrapSettings, Identity};
-use super::decide::{Action, Observed, decide};
-use super::fitness::{Candidacy, ClockConfirmation, DiskHealth, Unfit, UnfitReason, candidacy, judge_clock};
+use super::decide::{Action, Observations, decide};
+use super::fitness::{Candidacy, ClockConfirmation, DiskHealth, UnfitReason, UnfitReasons, candidacy, judge_clock};
 use super::joining::check_joining;
 use super::leaving::{LEAVING, RefusalAdvice, release_a_node};
 use super::placement::{self, Move, NodeSet, PlannerStep};
@@ -55,7 +55,7 @@ pub struct ClusterMember {
 }
 
 /// Why this node should not lead, for metrics.
-pub type SharedUnfit = Arc<Mutex<Unfit>>;
+pub type SharedUnfit = Arc<Mutex<UnfitReasons>>;
 
 #[derive(Clone)]
 pub struct Control {
@@ -76,7 +76,7 @@ pub struct Control {
 struct LoopState {
     clock: ClockConfirmation,
     disk: DiskHealth,
-    disk_unfit: Unfit,
+    disk_unfit: UnfitReasons,
     disk_free_bytes: Option<u64>,
     asked_free_bytes: Option<JoinHandle<Option<u64>>>,
     disk_checked_at: Option<Instant>,
@@ -156,7 +156,7 @@ impl Control {
         Some(tokio::time::timeout(LOOP_INTERVAL, silent).await.unwrap_or_default())
     }
 
-    async fn observe(&self, state: &mut LoopState) -> Observed {
+    async fn observe(&self, state: &mut LoopState) -> Observations {
         let groups = self.groups.all_stats();
         self.observe_disk(state).await;
         state.catch_up.check(&self.groups);
@@ -189,7 +189,7 @@ impl Control {
             Some(member) => member.peers.releases(),
             None => [(node, self.groups.release())].into(),
         };
-        Observed {
+        Observations {
             node,
             topology,
             unfit,
@@ -239,7 +239,7 @@ impl Control {
         state.disk_unfit = state.disk.check(state.disk_free_bytes, &self.groups.store_health(), &self.health_limits);
     }
 
-    fn unfit(&self, state: &mut LoopState, groups: &[ReplicaStats]) -> Unfit {
+    fn unfit(&self, state: &mut LoopState, groups: &[ReplicaStats]) -> UnfitReasons {
         let (node, mut unfit) = (self.groups.node(), state.disk_unfit.clone());
         let mut add = |reason, why: Option<String>| unfit.extend(why.map(|why| (reason, why)));
         add(UnfitReason::Drained, state.topology.why_drained(node));
@@ -277,7 +277,7 @@ impl Control {
         fault
     }
 
-    fn report_health(&self, unfit: &Unfit, disk_free_bytes: Option<u64>) {
+    fn report_health(&self, unfit: &UnfitReasons, disk_free_bytes: Option<u64>) {
         let mut before = self.unfit.lock().unwrap_or_else(PoisonError::into_inner);
         for (reason, why) in unfit.iter().filter(|(reason, _)| !before.contains_key(reason)) {
             tracing::warn!(reason = reason.name(), why, "this node should not lead");

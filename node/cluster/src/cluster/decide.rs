@@ -8,7 +8,7 @@ use agentprocess::time::{Span, Timestamp};
 use quorate_proto::{FeatureLevels, GroupId, Release};
 use quorate_raft::raft::{MemberChange, ReplicaStats};
 
-use super::fitness::{Candidacy, Unfit, candidacy};
+use super::fitness::{Candidacy, UnfitReasons, candidacy};
 use super::members::next_change;
 use super::placement::NodeSet;
 use super::topology::Topology;
@@ -20,12 +20,12 @@ const ABSENT_AFTER: Duration = Duration::from_secs(10);
 /// The input of [`decide`].
 #[derive(Clone, Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent observations")]
-pub struct Observed {
+pub struct Observations {
     /// This node's number.
     pub node: u64,
     pub topology: Topology,
     /// Why this node should not lead.
-    pub unfit: Unfit,
+    pub unfit: UnfitReasons,
     /// Whether this node is about to stop, and lets others lead.
     pub stopping: bool,
     /// Whether this node began with an empty data folder, and does not count as a replica yet.
@@ -80,7 +80,7 @@ pub enum Action {
     AddShards(Range<u16>),
 }
 
-impl Observed {
+impl Observations {
     pub fn is_candidate(&self, group: GroupId) -> bool {
         match candidacy(&self.unfit) {
             Candidacy::Never => false,
@@ -142,8 +142,8 @@ impl Observed {
     }
 }
 
-pub fn decide(observed: &Observed) -> Vec<Action> {
-    let Observed { node, topology, unfit, stopping, groups, .. } = observed;
+pub fn decide(observed: &Observations) -> Vec<Action> {
+    let Observations { node, topology, unfit, stopping, groups, .. } = observed;
     let mut actions = Vec::new();
     let shards = groups.len().saturating_sub(1);
     if topology.shards.is_some_and(|known| usize::from(known) > shards) {
@@ -226,7 +226,7 @@ mod tests {
     }
 
     /// Node 1 of a cluster with these nodes; shard 0 belongs on the nodes `placed`.
-    fn observed(nodes: &[u64], placed: &[u64]) -> Observed {
+    fn observed(nodes: &[u64], placed: &[u64]) -> Observations {
         let row = |node: &u64| {
             let instance = [u8::try_from(*node).unwrap_or(0); 16];
             (*node, NodeRow { node: Node { address: String::new(), instance, zone: None }, removed: false })
@@ -244,31 +244,31 @@ mod tests {
             last: 9,
             ..ReplicaStats::empty(group)
         };
-        Observed { node: 1, topology, groups: vec![group(CATALOG), group(SHARD)], ..Observed::default() }
+        Observations { node: 1, topology, groups: vec![group(CATALOG), group(SHARD)], ..Observations::default() }
     }
 
-    fn changed(mut observed: Observed, change: impl FnOnce(&mut Observed)) -> Observed {
+    fn changed(mut observed: Observations, change: impl FnOnce(&mut Observations)) -> Observations {
         change(&mut observed);
         observed
     }
 
-    fn leading(observed: Observed, group: usize) -> Observed {
+    fn leading(observed: Observations, group: usize) -> Observations {
         changed(observed, |observed| observed.groups[group].leads = true)
     }
 
-    fn leading_nothing(mut observed: Observed) -> Observed {
+    fn leading_nothing(mut observed: Observations) -> Observations {
         observed.groups.iter_mut().for_each(|group| group.leads = false);
         observed
     }
 
-    fn unfit(mut observed: Observed, reason: UnfitReason) -> Observed {
+    fn unfit(mut observed: Observations, reason: UnfitReason) -> Observations {
         observed.unfit.insert(reason, "why".to_owned());
         observed
     }
 
     /// Node 1 leads the catalog, which has these voters. All other nodes follow. The nodes in `silent` have not
     /// answered for some seconds.
-    fn catalog(nodes: &[u64], voters: &[u64], silent: &[(u64, u64)]) -> Observed {
+    fn catalog(nodes: &[u64], voters: &[u64], silent: &[(u64, u64)]) -> Observations {
         let mut observed = leading(observed(nodes, &[1, 2, 3]), 0);
         observed.disconnected_for =
             silent.iter().map(|(node, seconds)| (*node, Duration::from_secs(*seconds))).collect();
@@ -289,8 +289,9 @@ mod tests {
     #[test]
     fn the_level_waits_until_a_removed_node_has_left() {
         let release = |newest| Release { levels: FeatureLevels { oldest: 1, newest }, since: Timestamp(0) };
-        let rises =
-            |observed: &Observed| decide(observed).iter().any(|action| matches!(action, Action::RaiseFeatureLevel(..)));
+        let rises = |observed: &Observations| {
+            decide(observed).iter().any(|action| matches!(action, Action::RaiseFeatureLevel(..)))
+        };
         let mut observed = catalog(&[1, 2, 3, 4], &[1, 2, 3], &[]);
         (observed.topology.feature_level, observed.topology.nodes[3].1.removed) = (1, true);
         observed.releases = (1..).zip([2, 2, 2, 1].map(release)).collect();
@@ -302,7 +303,7 @@ mod tests {
     }
 
     /// A description, what node 1 observes, and its actions.
-    type Case = (&'static str, Observed, Vec<Action>);
+    type Case = (&'static str, Observations, Vec<Action>);
 
     #[test]
     fn actions() {
@@ -320,7 +321,7 @@ mod tests {
             changed(moved, |observed| observed.groups[1].learners = set(&[4]))
         };
         let added = || changed(well(), |observed| observed.topology.shards = Some(2));
-        let silent = |seconds| Observed {
+        let silent = |seconds| Observations {
             remove_after: Some(Duration::from_hours(1)),
             ..catalog(&[1, 2, 3, 4, 5], &[1, 2, 3], &[(4, seconds), (5, 3599)])
         };
@@ -334,7 +335,7 @@ mod tests {
             let mut observed = leading(well(), 0);
             observed.topology.feature_level = 1;
             observed.releases = nodes.iter().map(|node| (*node, release)).collect();
-            Observed { now: Timestamp(5000 + seconds * 1000), upgrade_after: Span(3_600_000), ..observed }
+            Observations { now: Timestamp(5000 + seconds * 1000), upgrade_after: Span(3_600_000), ..observed }
         };
         let cases: Vec<Case> = vec![
             ("an hour after an upgrade", upgraded(3600, &[1, 2, 3]), vec![RaiseFeatureLevel(2, set(&[1, 2, 3]))]),
@@ -349,7 +350,7 @@ mod tests {
             ("it leads the catalog, as it should", leading(well(), 0), vec![]),
             ("another node should lead the shard", leading(well(), 1), vec![TransferLeader(SHARD, 2)]),
             ("a wrong clock", leading(unfit(well(), Clock), 1), vec![GiveUpLeadership(SHARD)]),
-            ("it is stopping", Observed { stopping: true, ..leading(well(), 1) }, vec![GiveUpLeadership(SHARD)]),
+            ("it is stopping", Observations { stopping: true, ..leading(well(), 1) }, vec![GiveUpLeadership(SHARD)]),
             ("little space", leading(unfit(well(), Space), 0), vec![TransferLeaderToAny(CATALOG)]),
             (
                 "a node joined: it follows the catalog",
@@ -393,7 +394,7 @@ mod tests {
                 vec![change_catalog(MemberChange::Demote(3))],
             ),
             ("it cannot be replaced", catalog(&[1, 2, 3], &[1, 2, 3], &[(3, 9999)]), vec![]),
-            ("the planner is due", Observed { planner_is_due: true, ..leading(well(), 0) }, vec![PlanReplicas]),
+            ("the planner is due", Observations { planner_is_due: true, ..leading(well(), 0) }, vec![PlanReplicas]),
             ("too few replicas", leading(observed(&[1, 2, 3], &[1, 2]), 0), vec![PlanReplicas]),
         ];
         for (what, observed, actions) in cases {
@@ -445,7 +446,7 @@ mod tests {
 
     #[test]
     fn each_node_gets_a_shard() {
-        let added = |change: fn(&mut Observed)| {
+        let added = |change: fn(&mut Observations)| {
             let mut observed = leading(observed(&[1, 2, 3], &[1, 2, 3]), 0);
             let release = Release { levels: FeatureLevels::SUPPORTED, since: Timestamp(0) };
             observed.releases = (1..=3).map(|node| (node, release)).collect();
@@ -454,7 +455,7 @@ mod tests {
             decide(&observed).into_iter().find(|action| matches!(action, Action::AddShards(_)))
         };
         assert_eq!(added(|_| {}), Some(Action::AddShards(1..3)));
-        let remove_third = |observed: &mut Observed| {
+        let remove_third = |observed: &mut Observations| {
             observed.topology.nodes[2].1.removed = true;
             observed.topology.placement.insert(0, set(&[1, 2]));
         };

@@ -62,7 +62,7 @@ pub enum UnfitReason {
 }
 
 /// The reasons why a node should not lead, each with an explanation for operators.
-pub type Unfit = BTreeMap<UnfitReason, String>;
+pub type UnfitReasons = BTreeMap<UnfitReason, String>;
 
 /// When a node stands for election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -103,7 +103,7 @@ impl UnfitReason {
 }
 
 /// When a node with these reasons stands for election.
-pub fn candidacy(unfit: &Unfit) -> Candidacy {
+pub fn candidacy(unfit: &UnfitReasons) -> Candidacy {
     unfit.keys().map(|reason| reason.candidacy()).min().unwrap_or(Candidacy::Always)
 }
 
@@ -124,8 +124,8 @@ pub struct DiskHealth {
 
 impl DiskHealth {
     /// Must be called once a second.
-    pub fn check(&mut self, free_bytes: Option<u64>, store: &StoreHealth, limits: &HealthLimits) -> Unfit {
-        let mut unfit = Unfit::new();
+    pub fn check(&mut self, free_bytes: Option<u64>, store: &StoreHealth, limits: &HealthLimits) -> UnfitReasons {
+        let mut unfit = UnfitReasons::new();
         self.low = free_bytes.is_some_and(|free| is_low(free, limits.disk_free_bytes_min, self.low));
         if let Some(free) = free_bytes.filter(|_| self.low) {
             let (free, least) = (free >> 20, limits.disk_free_bytes_min >> 20);

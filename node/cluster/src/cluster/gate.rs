@@ -1,4 +1,4 @@
-//! The rules behind "ready", "settled" and "you may stop it". Pure functions of a [`Survey`].
+//! The rules behind "ready", "settled" and "you may stop it". Pure functions of a [`ClusterSurvey`].
 //!
 //! Each returns what the cluster is still waiting for. An empty list means that an operator can act at once. A group whose members
 //! are unknown always objects if the answer could depend on it.
@@ -8,7 +8,7 @@ use quorate_proto::released_texts::NodeProblem;
 use quorate_raft::raft::{NodeStats, ReplicaStats};
 
 use super::placement::{self, NodeSet, PlannerStep};
-use super::survey::Survey;
+use super::survey::ClusterSurvey;
 
 /// A group with a leader and committed members.
 struct Group<'a> {
@@ -23,7 +23,7 @@ impl Group<'_> {
     }
 }
 
-impl Survey {
+impl ClusterSurvey {
     /// Settled: all nodes serve, removed nodes are gone, and all groups have their planned replicas. `nodes`: how many nodes the
     /// cluster should have. With it, the cluster may be smaller than the replication factor.
     pub fn why_unsettled(&self, nodes: Option<usize>) -> Vec<String> {

@@ -5,7 +5,7 @@ use quorate_raft::raft::{NodeStats, Problems, ReplicaStats};
 use quorate_statemachine::catalog::read::{DrainRow, NodeRow};
 
 use super::placement::NodeSet;
-use super::survey::Survey;
+use super::survey::ClusterSurvey;
 use super::topology::Topology;
 
 const CATALOG: usize = 0;
@@ -77,7 +77,7 @@ impl Cluster {
         })
     }
 
-    fn survey(&self) -> Survey {
+    fn survey(&self) -> ClusterSurvey {
         let report = |node: u64| {
             let blocking = self.blocking.iter().filter(|(other, _)| *other == node).map(|(_, why)| why.clone());
             let problems = Problems { blocking: blocking.collect(), warnings: Vec::new() };
@@ -85,7 +85,7 @@ impl Cluster {
             let stats = NodeStats { clock: Timestamp(0), problems, groups, disk_free_bytes: None, flush_us: 0 };
             (node, if self.unreachable.contains(&node) { Err("no answer".to_owned()) } else { Ok(stats) })
         };
-        Survey::new(self.topology.clone(), (1..=5).map(report).collect())
+        ClusterSurvey::new(self.topology.clone(), (1..=5).map(report).collect())
     }
 }
 

@@ -9,7 +9,7 @@ use quorate_raft::raft::RaftGroups;
 use super::bootstrap::JoinError;
 use super::placement::NodeSet;
 use super::removal::check_groups;
-use super::survey::Survey;
+use super::survey::ClusterSurvey;
 use super::topology::Topology;
 use crate::peers::Connector;
 
@@ -67,7 +67,7 @@ async fn check_replacement(
 /// On the new node: ends its joining if it counts as a replica now, or else says what it waits for.
 pub(super) async fn check_joining(groups: &RaftGroups) {
     let node = groups.node();
-    let waiting_for = match Survey::collect(groups).await {
+    let waiting_for = match ClusterSurvey::collect(groups).await {
         Ok(survey) => survey.check(groups, |survey| survey.why_new(node)).await,
         Err(unavailable) => vec![unavailable.0],
     };

@@ -18,7 +18,7 @@ use quorate_raft::raft::{MemberChange, RaftGroups};
 use super::control::ClusterMember;
 use super::placement::NodeSet;
 use super::removal::{check_leave, check_replaceable};
-use super::survey::{Survey, read_topology};
+use super::survey::{ClusterSurvey, read_topology};
 use super::topology::Topology;
 
 /// What operators read about a removed node while it still has replicas.
@@ -77,7 +77,7 @@ pub async fn remove_this_node(groups: &RaftGroups) -> Result<(), Refusal> {
 
 /// On the catalog's leader: takes one of these removed nodes out of the catalog group, if it has left all shards.
 pub(super) async fn release_a_node(groups: &RaftGroups, nodes: NodeSet) {
-    let Ok(survey) = Survey::collect(groups).await else { return };
+    let Ok(survey) = ClusterSurvey::collect(groups).await else { return };
     let Some(node) = nodes.into_iter().find(|node| survey.why_shards_need(*node).is_empty()) else { return };
     if survey.check(groups, |survey| survey.why_shards_need(node)).await.is_empty() {
         groups.change_members(GroupId::Catalog, MemberChange::Remove(node)).await;
@@ -86,7 +86,7 @@ pub(super) async fn release_a_node(groups: &RaftGroups, nodes: NodeSet) {
 
 /// Why a removed node must keep its data folder, if it must. Any member can answer.
 pub async fn check_node_is_unneeded(groups: &RaftGroups, node: u64) -> Result<(), String> {
-    let survey = Survey::collect(groups).await.map_err(|e| e.0)?;
+    let survey = ClusterSurvey::collect(groups).await.map_err(|e| e.0)?;
     if !survey.topology.is_removed(node) {
         return Err(format!("node {node} is a member of the cluster"));
     }

@@ -18,14 +18,14 @@ const CATALOG_READ_LIMIT: Duration = Duration::from_secs(3);
 const CONFIRMATIONS_MAX: usize = 64;
 
 #[derive(Clone, Debug)]
-pub struct Survey {
+pub struct ClusterSurvey {
     pub topology: Topology,
     pub reports: Vec<Report>,
     /// Each group's leader with its replica. Groups without a leader, or in the middle of a change of their voters, are missing.
     pub(super) leaders: BTreeMap<GroupId, (u64, ReplicaStats)>,
 }
 
-impl Survey {
+impl ClusterSurvey {
     pub(super) fn new(topology: Topology, reports: Vec<Report>) -> Self {
         let leaders = reported_leaders(&reports).into_iter();
         let steady = leaders.filter(|(_, (_, stats))| !stats.is_joint && stats.agreed_voters() == stats.voters);

@@ -31,7 +31,7 @@ pub(super) struct Route {
 }
 
 /// Dropping it closes the stream.
-pub(super) struct Exchange {
+pub(super) struct PeerStream {
     pub(super) route: Arc<Route>,
     responses: Frames<ResponseBatch>,
     _session: CloseOnDrop,
@@ -45,7 +45,7 @@ impl Drop for CloseOnDrop {
     }
 }
 
-impl Exchange {
+impl PeerStream {
     /// Opens a stream to the peer of the link, and checks its hello.
     pub(super) async fn open(link: &Link, first_hop: Hop) -> Result<Self, String> {
         let (local, is_direct) = (&link.local, first_hop.node == link.peer);

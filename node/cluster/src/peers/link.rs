@@ -18,7 +18,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::client::first_success;
-use super::exchange::{Exchange, Hop, Route};
+use super::exchange::{Hop, PeerStream, Route};
 use super::hello::{Build, LocalNode, build, release};
 use super::session::SentRequests;
 use super::skew::{Skew, SkewEstimator};
@@ -168,9 +168,9 @@ impl Link {
     }
 
     /// Tries all IP addresses of the peer's name at once.
-    async fn open_direct(&self) -> Result<Exchange, String> {
+    async fn open_direct(&self) -> Result<PeerStream, String> {
         let endpoints = self.local.connector.resolve(&self.address()).await?;
-        let open = |endpoint| Exchange::open(self, Hop { node: self.peer, endpoint });
+        let open = |endpoint| PeerStream::open(self, Hop { node: self.peer, endpoint });
         first_success(endpoints.into_iter().map(open)).await
     }
 
@@ -231,7 +231,7 @@ impl Link {
                 backoff.reset();
                 continue;
             }
-            match first_success(self.relays().into_iter().map(|relay| Exchange::open(self, relay))).await {
+            match first_success(self.relays().into_iter().map(|relay| PeerStream::open(self, relay))).await {
                 // A direct connection that was faster may already have requests.
                 Ok(_) if self.has_direct() => {}
                 Ok(mut exchange) => {

@@ -37,12 +37,12 @@ pub struct RuleMatch {
     pub rule: String,
     pub matches: bool,
     /// The conditions that are not met. Empty if the rule matches.
-    pub unmet: Vec<Unmet>,
+    pub unmet: Vec<UnmetCondition>,
 }
 
 /// A condition that a claim does not meet.
 #[derive(Debug, Serialize)]
-pub struct Unmet {
+pub struct UnmetCondition {
     pub claim: String,
     pub expected: String,
     /// `null` if the claim is missing.
@@ -142,7 +142,8 @@ impl Authenticator {
             check("rules", false, error);
         }
         let matches = |rule: &RuleConfig| {
-            let unmet: Vec<Unmet> = rules::unmet(rule, &claims).iter().map(|one| explain_unmet(one, &claims)).collect();
+            let unmet: Vec<UnmetCondition> =
+                rules::unmet(rule, &claims).iter().map(|one| explain_unmet(one, &claims)).collect();
             RuleMatch { rule: rule.name.clone(), matches: unmet.is_empty(), unmet }
         };
         explanation.rules = config.identities.iter().map(matches).collect();
@@ -166,7 +167,7 @@ fn time_limits(claims: &Value) -> String {
     format!("{start}exp {}; now it is {}", time("exp"), Timestamp(now))
 }
 
-fn explain_unmet(condition: &ConditionConfig, claims: &Value) -> Unmet {
+fn explain_unmet(condition: &ConditionConfig, claims: &Value) -> UnmetCondition {
     let ConditionConfig { pointer, equals, one_of, none_of, exists: _, absent, prefix, contains } = condition;
     let expected = if let Some(value) = equals {
         value.to_string()
@@ -183,7 +184,7 @@ fn explain_unmet(condition: &ConditionConfig, claims: &Value) -> Unmet {
     } else {
         "any value".to_owned()
     };
-    Unmet { claim: pointer.clone(), expected, found: claims.pointer(pointer).cloned().unwrap_or_default() }
+    UnmetCondition { claim: pointer.clone(), expected, found: claims.pointer(pointer).cloned().unwrap_or_default() }
 }
 
 /// Why a person may have no e-mail address or no groups, although a rule asks for them.

@@ -31,7 +31,7 @@ const REASON_CHARS_MAX: usize = 400;
 
 /// What became of the tokens that one issuer has signed, since the settings were read.
 #[derive(Default)]
-pub(super) struct Verdicts(Mutex<History>);
+pub(super) struct TokenOutcomes(Mutex<History>);
 
 #[derive(Default)]
 struct History {
@@ -46,7 +46,7 @@ struct Refusals {
     last_reason: String,
 }
 
-impl Verdicts {
+impl TokenOutcomes {
     pub(super) fn accepted(&self) {
         *self.history() = History { accepted_at: Some(Instant::now()), refused: None };
     }

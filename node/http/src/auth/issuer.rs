@@ -7,7 +7,7 @@ use serde_json::Value;
 use tokio::sync::SemaphorePermit;
 
 use super::config::IssuerConfig;
-use super::health::{Outage, Verdicts};
+use super::health::{Outage, TokenOutcomes};
 use super::introspection::Introspection;
 use super::key_source::{KeyError, KeySource, RemoteKeys};
 use super::keys::KeySet;
@@ -19,7 +19,7 @@ pub struct Issuer {
     pub config: IssuerConfig,
     /// The sign-in flow, if people can sign in with this issuer.
     pub sign_in: Option<SignIn>,
-    pub(super) verdicts: Verdicts,
+    pub(super) verdicts: TokenOutcomes,
     verifier: Verifier,
 }
 
@@ -52,7 +52,7 @@ impl Issuer {
     pub fn new(config: &IssuerConfig, previous: &[Self], metrics: &ProviderMetrics) -> Result<Self, String> {
         let sign_in = config.sign_in.as_ref().map(|sign_in| SignIn::new(config, sign_in, metrics)).transpose()?;
         let verifier = verifier(config, previous, metrics)?;
-        Ok(Self { config: config.clone(), sign_in, verdicts: Verdicts::default(), verifier })
+        Ok(Self { config: config.clone(), sign_in, verdicts: TokenOutcomes::default(), verifier })
     }
 
     /// Calls the issuer if its keys are missing or old, or if it is not known to answer.

@@ -36,7 +36,7 @@ use serde_json::Value;
 
 use config::{AuthConfig, IssuerConfig};
 use issuer::{Issuer, Refusal};
-use people::People;
+use people::IdentityObserver;
 use provider::ProviderMetrics;
 use seen_groups::SeenGroups;
 use token_cache::TokenCache;
@@ -110,7 +110,7 @@ pub struct Authenticator {
     /// The cache of refused tokens. It holds only tokens that an issuer was asked about.
     refused: TokenCache<AuthError>,
     seen_groups: Arc<SeenGroups>,
-    people: Arc<People>,
+    people: Arc<IdentityObserver>,
     /// The API that verifies agent keys. It is weak, since the authenticator must not keep the store open.
     api: Arc<OnceLock<Weak<Api>>>,
     metrics: ProviderMetrics,

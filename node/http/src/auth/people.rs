@@ -14,9 +14,9 @@ const NAME_MAX: usize = 100;
 type Listener = Box<dyn Fn(&Caller, Option<String>) + Send + Sync>;
 
 #[derive(Default)]
-pub(super) struct People(OnceLock<Listener>);
+pub(super) struct IdentityObserver(OnceLock<Listener>);
 
-impl People {
+impl IdentityObserver {
     /// `claims` are those of a verified access token or ID token.
     pub(super) fn report(&self, caller: &Caller, claims: &Value) {
         if let Some(listener) = self.0.get().filter(|_| caller.kind == CallerKind::Human) {

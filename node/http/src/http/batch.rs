@@ -1,6 +1,6 @@
 //! Answers batches of JSON-RPC messages, which revision 2025-03-26 of MCP demands. Later revisions have none.
 //!
-//! The handler of `/mcp` reads and refuses a batch, and adds the request to its response as an [`Unanswered`]. This layer then sends each
+//! The handler of `/mcp` reads and refuses a batch, and adds the request to its response as an [`BatchRequest`]. This layer then sends each
 //! message through the inner layers as a request of its own. So each passes the same checks and limits as a single call.
 
 use std::convert::Infallible;
@@ -23,7 +23,7 @@ const MESSAGES_MAX: usize = 100;
 const BYTES_MAX: usize = 1 << 20;
 
 /// The head and the body of a request with a batch.
-pub type Unanswered = (Parts, Bytes);
+pub type BatchRequest = (Parts, Bytes);
 
 #[derive(Default, Deserialize)]
 struct Head {
@@ -37,7 +37,7 @@ pub(super) fn is_batch(body: &[u8]) -> bool {
 
 pub async fn answer(request: Request, next: Next) -> Response {
     let mut response = next.clone().run(request).await;
-    let Some((mut parts, body)) = response.extensions_mut().remove::<Unanswered>() else { return response };
+    let Some((mut parts, body)) = response.extensions_mut().remove::<BatchRequest>() else { return response };
     // Clients of that revision need not send the header.
     if parts.headers.get(HEADER_MCP_PROTOCOL_VERSION).is_some_and(|revision| revision != REVISION) {
         return refuse(format!("only revision {REVISION} has batches; send one message"));

@@ -17,13 +17,13 @@ type Key = ([String; 3], u64);
 
 /// The takes that run on this node.
 #[derive(Default)]
-pub(super) struct Takes {
+pub(super) struct RunningTakes {
     running: Mutex<BTreeMap<Key, CancellationToken>>,
     count: AtomicU64,
 }
 
 /// The take can be cancelled until this is dropped.
-pub(super) struct Running<'a>(&'a Takes, Key);
+pub(super) struct TakeGuard<'a>(&'a RunningTakes, Key);
 
 #[derive(Deserialize)]
 struct Notification {
@@ -37,11 +37,11 @@ struct Cancelled {
     request_id: RequestId,
 }
 
-impl Takes {
-    pub(super) fn add(&self, caller: &Caller, id: &RequestId, token: CancellationToken) -> Running<'_> {
+impl RunningTakes {
+    pub(super) fn add(&self, caller: &Caller, id: &RequestId, token: CancellationToken) -> TakeGuard<'_> {
         let key = (name(caller, id), self.count.fetch_add(1, Ordering::Relaxed));
         self.lock().insert(key.clone(), token);
-        Running(self, key)
+        TakeGuard(self, key)
     }
 
     /// Does nothing for a message that cancels no call.
@@ -61,7 +61,7 @@ impl Takes {
     }
 }
 
-impl Drop for Running<'_> {
+impl Drop for TakeGuard<'_> {
     fn drop(&mut self) {
         self.0.lock().remove(&self.1);
     }

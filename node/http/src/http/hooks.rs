@@ -13,7 +13,7 @@ use quorate_model::inbound::form_fields;
 use quorate_proto::webhooks::WebhookId;
 use quorate_proto::{Caller, Code, Refusal};
 use quorate_service::api::Api;
-use quorate_service::api::webhooks::{Accepted, BODY_BYTES_MAX, InboundError, InboundRequest, Verified};
+use quorate_service::api::webhooks::{Accepted, BODY_BYTES_MAX, InboundError, InboundRequest, VerifiedRequest};
 use serde_json::{Value, json};
 use tokio_util::task::TaskTracker;
 use tracing::Instrument as _;
@@ -107,7 +107,7 @@ fn text_headers(headers: &HeaderMap) -> impl Iterator<Item = (String, String)> {
     headers.iter().filter_map(|(name, value)| Some((name.as_str().to_owned(), value.to_str().ok()?.to_owned())))
 }
 
-async fn accept(hooks: Arc<Hooks>, delivery: Verified) -> Result<Response, StatusCode> {
+async fn accept(hooks: Arc<Hooks>, delivery: VerifiedRequest) -> Result<Response, StatusCode> {
     let caller = &delivery.caller;
     let memory = &hooks.bodies.memory;
     let waited = hooks.rate_limit.wait((&caller.org, &caller.id), delivery.body().len() as u64).await;

@@ -12,7 +12,7 @@ use serde_json::value::RawValue;
 const NO_ARGUMENTS: &[u8] = b"{}";
 
 #[derive(Debug, PartialEq)]
-pub struct Split {
+pub struct SplitMessage {
     /// The message. In a tool call, `{}` stands for the arguments.
     pub message: Bytes,
     /// The arguments of a tool call as they were sent, a slice of the body. `None` for any other message.
@@ -43,7 +43,7 @@ fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de Raw
 }
 
 /// Cuts the arguments of a tool call out of a body.
-pub fn split(body: &Bytes) -> Result<Split, Box<JsonRpcError>> {
+pub fn split(body: &Bytes) -> Result<SplitMessage, Box<JsonRpcError>> {
     // Serde would read a list as a struct.
     if super::batch::is_batch(body) {
         let error = ErrorData::invalid_request("a message must be an object", None);
@@ -56,7 +56,7 @@ pub fn split(body: &Bytes) -> Result<Split, Box<JsonRpcError>> {
         JsonRpcError::new(None, error)
     })?;
     if message.method.as_deref() != Some("tools/call") {
-        return Ok(Split { message: body.clone(), arguments: None });
+        return Ok(SplitMessage { message: body.clone(), arguments: None });
     }
     let invalid_params = |text: String| {
         let id: Option<RequestId> = message.id.and_then(|id| serde_json::from_str(id.get()).ok());
@@ -68,7 +68,7 @@ pub fn split(body: &Bytes) -> Result<Split, Box<JsonRpcError>> {
     };
     let params: Params = serde_json::from_str(params.get()).map_err(|e| invalid_params(format!("params: {e}")))?;
     let Some(arguments) = params.arguments else {
-        return Ok(Split { message: body.clone(), arguments: Some(Bytes::from_static(NO_ARGUMENTS)) });
+        return Ok(SplitMessage { message: body.clone(), arguments: Some(Bytes::from_static(NO_ARGUMENTS)) });
     };
     // The raw value is a part of the body, so the difference of their addresses is its offset.
     let text = arguments.get();
@@ -76,7 +76,7 @@ pub fn split(body: &Bytes) -> Result<Split, Box<JsonRpcError>> {
     let end = start + text.len();
     let message = [&body[..start], NO_ARGUMENTS, &body[end..]].concat().into();
     let arguments = if text == "null" { Bytes::from_static(NO_ARGUMENTS) } else { body.slice(start..end) };
-    Ok(Split { message, arguments: Some(arguments) })
+    Ok(SplitMessage { message, arguments: Some(arguments) })
 }
 
 /// The response to a tool call. It holds the envelope twice, as structured content and as one text block (ERR-ENVELOPE).
@@ -105,14 +105,14 @@ mod tests {
 
     use super::*;
 
-    fn call(arguments: &str) -> Split {
+    fn call(arguments: &str) -> SplitMessage {
         let body = format!(
             r#"{{"jsonrpc":"2.0","id":7,"method":"tools/call","params":{{"name":"t","arguments":{arguments}}}}}"#
         );
         split(&body.into()).unwrap()
     }
 
-    fn sent(split: Split) -> String {
+    fn sent(split: SplitMessage) -> String {
         String::from_utf8(split.arguments.unwrap().to_vec()).unwrap()
     }
 
@@ -174,7 +174,7 @@ mod tests {
             r#"{"jsonrpc":"2.0","method":"notifications/initialized"}"#,
             r#"{"jsonrpc":"2.0","id":1,"result":{}}"#,
         ] {
-            assert_eq!(split(&body.into()).unwrap(), Split { message: body.into(), arguments: None });
+            assert_eq!(split(&body.into()).unwrap(), SplitMessage { message: body.into(), arguments: None });
         }
     }
 

@@ -26,12 +26,12 @@ const NOTIFICATION_INTERVAL: Duration = Duration::from_millis(40);
 const DURATION_MAX: Duration = Duration::from_mins(30);
 
 /// A request that the SDK would accept.
-pub struct Listen {
+pub struct ListenRequest {
     pub id: RequestId,
     pub uris: BTreeSet<String>,
 }
 
-impl Listen {
+impl ListenRequest {
     /// Returns `None` for another message, or if the SDK would refuse it.
     pub fn accept(headers: &HeaderMap, message: &[u8]) -> Option<Self> {
         let message: JsonRpcMessage<SubscriptionsListenRequest, (), ()> = serde_json::from_slice(message).ok()?;

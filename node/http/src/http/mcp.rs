@@ -23,8 +23,8 @@ use tokio_util::task::TaskTracker;
 use super::accept::{Call, accepts_json, has_json_body};
 use super::body::{BodyReader, RequestBody};
 use super::call::{Arguments, Calls};
-use super::cancel::Takes;
-use super::listen::{self, Listen};
+use super::cancel::RunningTakes;
+use super::listen::{self, ListenRequest};
 use super::observe::{HttpRequestId, Metrics};
 use super::serve::Stopping;
 use super::tools::Tools;
@@ -38,7 +38,7 @@ pub type Sdk<H> = StreamableHttpService<H, NeverSessionManager>;
 pub struct Mcp<H> {
     sdk: Sdk<H>,
     pub(super) calls: Calls,
-    takes: Takes,
+    takes: RunningTakes,
 }
 
 impl<H: ServerHandler + Clone + Sync> Mcp<H> {
@@ -50,7 +50,7 @@ impl<H: ServerHandler + Clone + Sync> Mcp<H> {
         bodies: Arc<BodyReader>,
     ) -> Arc<Self> {
         let sdk = sdk(handler, bodies.bytes_max);
-        Arc::new(Self { sdk, calls: Calls { tools, metrics, tracker, bodies }, takes: Takes::default() })
+        Arc::new(Self { sdk, calls: Calls { tools, metrics, tracker, bodies }, takes: RunningTakes::default() })
     }
 
     /// Reads a message, and the arguments if it is a tool call.
@@ -61,7 +61,7 @@ impl<H: ServerHandler + Clone + Sync> Mcp<H> {
         };
         match self.calls.bodies.read(body, caller).await {
             Ok(RequestBody::Complete(body, _)) if batch::is_batch(&body) => {
-                let unanswered: batch::Unanswered = (parts.clone(), body);
+                let unanswered: batch::BatchRequest = (parts.clone(), body);
                 Err((StatusCode::BAD_REQUEST, Extension(unanswered)).into_response())
             }
             Ok(RequestBody::Complete(body, permit)) => {
@@ -135,7 +135,7 @@ pub async fn handle<H: ServerHandler + Clone + Sync>(
         return mcp.calls.answer(call, arguments, caller, (&request_id, &parts.extensions), start).await;
     }
     mcp.takes.cancel(&caller, &message);
-    if let Some(listen) = Listen::accept(&parts.headers, &message) {
+    if let Some(listen) = ListenRequest::accept(&parts.headers, &message) {
         let stopping = parts.extensions.get::<Stopping>().cloned().unwrap_or_default();
         return match mcp.calls.tools.subscribe(&caller, listen.uris).await {
             Ok(subscription) => listen::response(subscription, listen.id, stopping.0),

@@ -58,7 +58,7 @@ use tools::Tools;
 const BODY_OVERHEAD_BYTES: u64 = 1 << 20;
 
 /// Parts of the public listener.
-pub struct Public {
+pub struct PublicListenerParts {
     pub tools: Arc<dyn Tools>,
     pub authenticator: Live<Authenticator>,
     /// Base address of this listener, without a slash at the end. It is never taken from a request.
@@ -79,14 +79,15 @@ pub struct Public {
 }
 
 /// The public routes: `/mcp`, `/api/v1`, `/files/{id}`, the metadata of RFC 9728, and the pages.
-pub fn public(public: Public) -> Router {
+pub fn public(public: PublicListenerParts) -> Router {
     let handler = Handler::new(Arc::clone(&public.tools));
     public_with(public, handler)
 }
 
 /// Builds the public router with a custom handler for all messages but tool calls.
-fn public_with<H: ServerHandler + Clone + Sync>(public: Public, handler: H) -> Router {
-    let Public { tools, authenticator, public_url, guard, rate_limit, pages, metrics, tracker, .. } = public;
+fn public_with<H: ServerHandler + Clone + Sync>(public: PublicListenerParts, handler: H) -> Router {
+    let PublicListenerParts { tools, authenticator, public_url, guard, rate_limit, pages, metrics, tracker, .. } =
+        public;
     let (upload_bytes_max, stall_timeout) = (public.upload_bytes_max, public.limits.stall_timeout);
     let body_bytes_max = (upload_bytes_max.saturating_mul(4) / 3).saturating_add(BODY_OVERHEAD_BYTES);
     let bytes_max = usize::try_from(body_bytes_max).unwrap_or(usize::MAX);

@@ -121,14 +121,14 @@ impl State {
 }
 
 /// A request counts as running until this is dropped.
-pub struct Turn {
+pub struct RequestPermit {
     state: Arc<Mutex<State>>,
     /// The request is counted once for its caller and once for its organization. Each entry has the client's hash and the request's number.
     requests: [(RateExceeded, u64, u64); 2],
     _in_progress: Option<FairPermits>,
 }
 
-impl Drop for Turn {
+impl Drop for RequestPermit {
     fn drop(&mut self) {
         let (mut state, now) = (lock(&self.state), Instant::now());
         for (limit, client, request) in self.requests {
@@ -170,7 +170,7 @@ impl RateLimit {
     }
 
     /// Waits until the caller may send another request. Fails if that takes too long.
-    pub async fn wait(&self, (org, caller): (&str, &str), bytes: u64) -> Result<Turn, RateExceeded> {
+    pub async fn wait(&self, (org, caller): (&str, &str), bytes: u64) -> Result<RequestPermit, RateExceeded> {
         let (mut deadline, cost) = (self.arrive(), self.cost(bytes));
         let shares = [
             (RateExceeded::Caller, self.hasher.hash_one((org, caller)), cost),
@@ -202,7 +202,7 @@ impl RateLimit {
         state.bytes_in_window = state.bytes_in_window.saturating_add(bytes);
         let requests =
             shares.map(|(limit, client, cost)| (limit, client, state.clients(limit).start(client, cost, now)));
-        Ok(Turn { state: Arc::clone(&self.state), requests, _in_progress: in_progress })
+        Ok(RequestPermit { state: Arc::clone(&self.state), requests, _in_progress: in_progress })
     }
 
     /// Tests the caller and then its organization. Returns the limit of the first one that meets the condition.

@@ -6,7 +6,7 @@ use agentprocess::json::Value;
 use quorate_proto::bindings::{Access, Principal};
 use quorate_proto::titles::Titles;
 
-use super::order::{Weaker, common};
+use super::order::{Weakenings, common};
 use super::reader::{Node, Reader};
 use super::versions::agent_steps;
 use super::write::{filled, object, section};
@@ -147,7 +147,7 @@ pub(super) fn webhook_of(sender: &Principal) -> Option<&str> {
     Some(id.strip_prefix("trigger:")?.split_once('/')?.1)
 }
 
-pub(super) fn restrict(own: &mut Access, limit: &Access, is_protected: bool, weaker: &mut Weaker) {
+pub(super) fn restrict(own: &mut Access, limit: &Access, is_protected: bool, weaker: &mut Weakenings) {
     let before = own.clone();
     let Access { starters, owners, readers, agents } = own;
     let both = common(readers.as_ref(), limit.readers.as_ref());

@@ -6,7 +6,7 @@ use agentprocess::json::Value;
 use quorate_proto::controls::Controls;
 use quorate_proto::titles::Titles;
 
-use super::order::Weaker;
+use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::versions::checked_steps;
 use super::write::section;
@@ -38,7 +38,7 @@ pub(super) fn sentences(shares: &BTreeMap<String, u8>, titles: &Titles) -> Vec<S
 }
 
 /// A hidden verdict cannot warn an approver.
-pub(super) fn compare(own: &BTreeMap<String, u8>, limit: &Controls, weaker: &mut Weaker) {
+pub(super) fn compare(own: &BTreeMap<String, u8>, limit: &Controls, weaker: &mut Weakenings) {
     let hides_more = own.iter().any(|(step, percent)| Some(percent) > limit.blind.get(step));
     weaker.report(limit.protected && hides_more, "blind: approvers see fewer verdicts of checks");
 }

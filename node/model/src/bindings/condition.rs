@@ -10,7 +10,7 @@ use quorate_proto::condition::{Comparison, Condition, Relation, split_path};
 
 use super::is_stray;
 use super::reader::{Node, Reader};
-use crate::input::{self, Declared, is_invisible};
+use crate::input::{self, FieldSpec, is_invisible};
 use crate::sentence::list;
 use crate::view::locale::without_unit;
 use crate::view::shown::{self, AnyFormat};
@@ -147,7 +147,7 @@ pub(super) fn excludes(one: &Comparison, other: &Comparison) -> bool {
 /// Why a value may not be what its author meant.
 pub(super) fn doubt(value: &Value, relation: Relation) -> Option<String> {
     if let Some(number) = value.as_number() {
-        let unclear = input::read(&Declared::of(FieldType::Number), number.as_str(), &TimeZone::UTC).err()?;
+        let unclear = input::read(&FieldSpec::of(FieldType::Number), number.as_str(), &TimeZone::UTC).err()?;
         return Some(format!("this counts as {}, but {unclear}", number.canonical()));
     }
     let text = value.as_str()?;
@@ -187,7 +187,7 @@ pub fn typed_value(typed: &str, relation: Relation, kind: FieldType, unit: Optio
         return values.map(Value::from);
     }
     if kind != FieldType::String {
-        let read = input::read(&Declared::of(kind), &without_unit(&text, unit), &TimeZone::UTC);
+        let read = input::read(&FieldSpec::of(kind), &without_unit(&text, unit), &TimeZone::UTC);
         return read.map_err(|unclear| format!("“{text}” is not clear: {unclear}."));
     }
     let quoted = |mark| text.strip_prefix(mark)?.strip_suffix(mark).filter(|inner| !inner.contains(mark));

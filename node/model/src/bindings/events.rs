@@ -7,7 +7,7 @@ use quorate_proto::Caller;
 use quorate_proto::bindings::{Principal, RunRules};
 
 use super::access::{NAMES_MAX, STEPS_MAX, people, webhook_of};
-use super::order::Weaker;
+use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::versions::events;
 use super::write::section;
@@ -69,7 +69,7 @@ pub(super) fn sentences(senders: &Senders) -> Vec<String> {
 
 /// `before` has the rules to which `own` belongs. A first entry can allow more: without one, the only people who send are owners and
 /// operators.
-pub(super) fn restrict(own: &mut Senders, before: &RunRules, limit: &RunRules, weaker: &mut Weaker) {
+pub(super) fn restrict(own: &mut Senders, before: &RunRules, limit: &RunRules, weaker: &mut Weakenings) {
     let listed: BTreeMap<_, _> = limit.controls.senders.iter().chain(&before.controls.senders).collect();
     for (event, senders) in listed {
         let mut both = senders.clone();

@@ -12,7 +12,7 @@ use quorate_views::View;
 
 use super::access::{NAMES_MAX, STEPS_MAX};
 use super::condition::field;
-use super::order::Weaker;
+use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::versions::{approvals, decided_steps, work_steps};
 use super::write::{filled, object};
@@ -161,7 +161,7 @@ pub(super) fn restrict(
     own: &mut BTreeMap<String, Exclusion>,
     involved: &mut BTreeMap<String, InvolvedPeople>,
     limit: &RunRules,
-    weaker: &mut Weaker,
+    weaker: &mut Weakenings,
 ) {
     for (step, Exclusion { requester, approvers_of }) in &limit.four_eyes {
         let line = format!("four_eyes.{step}: people who were excluded can decide");

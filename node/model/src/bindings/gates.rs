@@ -13,12 +13,12 @@ use quorate_statemachine::gates::{self, Bypass, prove};
 
 use super::actions::sentences::short_reasons;
 use super::condition::clause;
-use super::order::Weaker;
+use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::versions::{all_steps, approvals};
 use super::write::section;
 use crate::view::instruction::in_utc;
-use crate::view::shown::{AnyFormat, Titled};
+use crate::view::shown::{AnyFormat, FormatWithTitles};
 
 /// One warning for each route around an approval that no gate needs.
 pub fn unchecked_routes(process: &Process, gates: &Gates) -> Vec<String> {
@@ -47,7 +47,7 @@ pub fn map_notes(controls: &Controls, titles: &Titles) -> Notes {
                 .map(|part| format!("if {} {}", label(&part.path), part.predicate()))
                 .collect();
         }
-        let format = Titled(&in_utc, titles);
+        let format = FormatWithTitles(&in_utc, titles);
         let rules = controls.tools.actions().filter(|it| it.made_in == step);
         let reasons = rules.flat_map(|BoundAction { tool, action, .. }| match action.tier(&need.approval) {
             Some(tier) if tier.has_threshold() => short_reasons(action, tier, &format),
@@ -197,7 +197,7 @@ pub fn sentence(step: &str, need: &Need, format: AnyFormat<'_>) -> String {
     format!("{} needs {}{}.", titles.step(step), titles.step(&need.approval), clause(&need.condition, format))
 }
 
-pub(super) fn restrict(own: &mut Gates, limit: &Gates, weaker: &mut Weaker) {
+pub(super) fn restrict(own: &mut Gates, limit: &Gates, weaker: &mut Weakenings) {
     for (step, needs) in limit {
         // Even a gate without needs refuses the older versions that lack its step.
         weaker.report(needs.is_empty() && !own.contains_key(step), &format!("gates.{step}: the gate is removed"));

@@ -9,7 +9,7 @@ use quorate_proto::inbound::{Encoding, HeaderPart, InboundMode, InboundModes, In
 
 use super::condition::clause;
 use super::inputs::{KEY_INPUTS_MAX, write_key};
-use super::order::Weaker;
+use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::triggers::{is_header, secrets};
 use super::versions::events;
@@ -295,7 +295,7 @@ fn mode_name(mode: InboundMode) -> &'static str {
     }
 }
 
-pub(super) fn compare(own: &Webhooks, limit: &Webhooks, weaker: &mut Weaker) {
+pub(super) fn compare(own: &Webhooks, limit: &Webhooks, weaker: &mut Weakenings) {
     for (name, webhook) in own {
         let line = format!("inbound.{name}: a new or changed webhook {}", effect(webhook));
         weaker.report_if_strict(limit.get(name) != Some(webhook), &line);

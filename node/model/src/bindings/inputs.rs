@@ -7,7 +7,7 @@ use agentprocess::json::Value;
 use quorate_proto::bindings::{KEY_SEPARATOR, RunRules};
 use quorate_proto::titles::Titles;
 
-use super::order::Weaker;
+use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::write::one_or_several;
 use crate::sentence::list;
@@ -60,7 +60,7 @@ pub(super) fn sentences(rules: &RunRules, titles: &Titles) -> Vec<String> {
     key.into_iter().chain(rules.files.iter().map(|input| format!("{} is a file.", titles.field(input)))).collect()
 }
 
-pub(super) fn compare(key: Option<&str>, files: &BTreeSet<String>, limit: &RunRules, weaker: &mut Weaker) {
+pub(super) fn compare(key: Option<&str>, files: &BTreeSet<String>, limit: &RunRules, weaker: &mut Weakenings) {
     weaker.report(limit.key.is_some() && limit.key.as_deref() != key, "key: one case can have several open runs");
     weaker.report(!limit.files.is_subset(files), "files: a run can start with a text in place of a file");
 }

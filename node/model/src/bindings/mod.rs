@@ -120,12 +120,12 @@ pub fn read(file: &[u8], context: &Context<'_>) -> Result<(BindingsFile, Vec<Iss
 }
 
 /// Completes the sections of a file from the present bindings before they are checked. Returns warnings.
-type Complete = fn(&mut Object, &BindingsFile) -> Vec<Issue>;
+type CompleteFn = fn(&mut Object, &BindingsFile) -> Vec<Issue>;
 
 fn read_completed(
     file: &[u8],
     context: &Context<'_>,
-    complete: Complete,
+    complete: CompleteFn,
 ) -> Result<(BindingsFile, Vec<Issue>), Vec<Issue>> {
     let text = text_of(file).map_err(|issue| vec![issue])?;
     match read_text(&text, context, complete) {
@@ -139,7 +139,11 @@ fn read_completed(
     }
 }
 
-fn read_text(text: &str, context: &Context<'_>, complete: Complete) -> Result<(BindingsFile, Vec<Issue>), Vec<Issue>> {
+fn read_text(
+    text: &str,
+    context: &Context<'_>,
+    complete: CompleteFn,
+) -> Result<(BindingsFile, Vec<Issue>), Vec<Issue>> {
     if let Some(index) = text.lines().position(|line| line.starts_with("```")) {
         return Err(vec![file_issue(Some(index + 1), "is Markdown; remove the lines with ```".to_owned())]);
     }

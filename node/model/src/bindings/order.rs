@@ -33,18 +33,18 @@ pub fn stricter(restored: &Bindings, later: &Bindings, latest: u32) -> (Bindings
 }
 
 fn restrict(own: &mut BindingsFile, limit: &BindingsFile) -> Vec<String> {
-    let mut weaker = Weaker { lines: Vec::new(), is_strict: limit.bindings.rules.controls.is_strict() };
+    let mut weaker = Weakenings { lines: Vec::new(), is_strict: limit.bindings.rules.controls.is_strict() };
     sections::restrict(own, limit, &mut weaker);
     weaker.lines
 }
 
 /// Collects what bindings allow beyond their limit.
-pub(super) struct Weaker {
+pub(super) struct Weakenings {
     lines: Vec<String>,
     is_strict: bool,
 }
 
-impl Weaker {
+impl Weakenings {
     /// Replaces a value with the part of it that both allow, and reports if that is less.
     pub fn narrow<T: PartialEq>(&mut self, own: &mut T, common: T, line: &str) {
         self.report(*own != common, line);

@@ -7,7 +7,7 @@ use quorate_proto::bindings::{Occasion, OutboundWebhook, RunRules};
 use quorate_proto::controls::OutboundSecrets;
 use url::Url;
 
-use super::order::Weaker;
+use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::triggers::{is_header, secrets};
 use super::write::{filled, labels, object};
@@ -106,7 +106,7 @@ pub(super) fn sentence((name, webhook): (&String, &OutboundWebhook)) -> String {
 }
 
 /// The messages of a webhook are signed, and may make another system act.
-pub(super) fn compare(own: &Webhooks, secrets: &Secrets, limit: &RunRules, weaker: &mut Weaker) {
+pub(super) fn compare(own: &Webhooks, secrets: &Secrets, limit: &RunRules, weaker: &mut Weakenings) {
     for (name, webhook) in own {
         let is_same =
             limit.outbound.get(name) == Some(webhook) && limit.controls.outbound.get(name) == secrets.get(name);

@@ -8,7 +8,7 @@ use quorate_proto::bindings::RunRules;
 use quorate_proto::condition::split_path;
 use quorate_proto::controls::Controls;
 
-use super::order::Weaker;
+use super::order::Weakenings;
 use super::reader::{Node, Reader};
 
 const ALONE: &str = "one owner can take over an approval, or a question about a call";
@@ -89,13 +89,13 @@ pub(super) fn sentences(rules: &RunRules) -> Vec<String> {
     lines.into_iter().flatten().map(str::to_owned).collect()
 }
 
-pub(super) fn restrict(protected: &mut bool, second_person: &mut bool, limit: &RunRules, weaker: &mut Weaker) {
+pub(super) fn restrict(protected: &mut bool, second_person: &mut bool, limit: &RunRules, weaker: &mut Weakenings) {
     weaker.narrow(protected, *protected || limit.controls.protected, "protected: one person can change all rules");
     weaker.narrow(second_person, *second_person || limit.second_person, &format!("second_person: {ALONE}"));
 }
 
 /// Reports the loss of the refusals that apply as long as the process has any control.
-pub(super) fn compare_strictness(own: &Controls, weaker: &mut Weaker) {
+pub(super) fn compare_strictness(own: &Controls, weaker: &mut Weakenings) {
     weaker
         .report_if_strict(!own.is_strict(), "no control is left, so older versions start, and all agents send events");
 }

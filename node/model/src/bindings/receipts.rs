@@ -6,7 +6,7 @@ use agentprocess::json::Value;
 use quorate_proto::bindings::RunRules;
 use quorate_proto::tools::Approved;
 
-use super::order::{Weaker, common};
+use super::order::{Weakenings, common};
 use super::reader::{Node, Reader};
 use super::tools::{ENTRIES_MAX, TOOL_NAME, approved_clause, is_tool};
 use super::versions::agent_steps;
@@ -59,7 +59,7 @@ pub(super) fn sentences(rules: &RunRules, format: AnyFormat<'_>) -> Vec<String> 
 }
 
 /// Restricts the receipts to what `limit` allows, since another system pays on the strength of a receipt.
-pub(super) fn restrict(own: &mut Receipts, tools: &mut Tools, limit: &RunRules, weaker: &mut Weaker) {
+pub(super) fn restrict(own: &mut Receipts, tools: &mut Tools, limit: &RunRules, weaker: &mut Weakenings) {
     for (step, receipt) in own {
         let allowed = limit.controls.tools.receipts.get(step);
         let line = format!("receipts.{step}: a new or changed receipt vouches for runs");

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::order::Weaker;
+use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::{BindingsFile, Context};
 
@@ -44,7 +44,7 @@ pub(super) fn compare(
     roles: &BTreeMap<String, String>,
     escalations: Option<&str>,
     limit: &BindingsFile,
-    weaker: &mut Weaker,
+    weaker: &mut Weakenings,
 ) {
     weaker.report_if_strict(escalations != limit.escalations.as_deref(), "escalations: another group decides them");
     for (role, group) in &limit.roles {

@@ -7,7 +7,7 @@ use agentprocess::json::Value;
 use agentprocess::time::Timestamp;
 use quorate_proto::bindings::{SCHEDULED, Schedule};
 
-use super::order::Weaker;
+use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::write::{filled, object};
 use crate::schedule::{check, check_cron, check_zone, inputs_at, mistakes, time_format};
@@ -100,7 +100,7 @@ pub fn sentence(name: &str, schedule: &Schedule, format: AnyFormat<'_>) -> Strin
 }
 
 /// Runs that a trigger starts have no requester, whom a rule could exclude.
-pub(super) fn compare(own: &BTreeMap<String, Schedule>, limit: &BTreeMap<String, Schedule>, weaker: &mut Weaker) {
+pub(super) fn compare(own: &BTreeMap<String, Schedule>, limit: &BTreeMap<String, Schedule>, weaker: &mut Weakenings) {
     for (name, schedule) in own {
         let line = format!("schedules.{name}: a new or changed schedule starts runs");
         weaker.report_if_strict(limit.get(name) != Some(schedule), &line);

@@ -6,7 +6,7 @@ use quorate_proto::controls::Controls;
 use quorate_proto::inbound::InboundModes;
 use quorate_proto::tools::{EffectRule, ToolRules};
 
-use super::order::Weaker;
+use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::write::{labels, section, texts};
 use super::{
@@ -105,7 +105,7 @@ pub(super) fn write(file: &BindingsFile) -> Vec<(&'static str, Value)> {
 }
 
 /// Takes from `own` what `limit` does not allow: see [`super::order`].
-pub(super) fn restrict(own: &mut BindingsFile, limit: &BindingsFile, weaker: &mut Weaker) {
+pub(super) fn restrict(own: &mut BindingsFile, limit: &BindingsFile, weaker: &mut Weakenings) {
     let before = own.bindings.rules.clone();
     let BindingsFile { roles, escalations, bindings: Bindings { rules, schedules, inbound } } = own;
     let RunRules { key, files, outbound, access, four_eyes, controls, second_person, receipt_tools } = rules;

@@ -6,7 +6,7 @@ use agentprocess::Process;
 use quorate_proto::controls::Controls;
 use quorate_proto::titles::Titles;
 
-use super::order::Weaker;
+use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::versions::{all_steps, approvals};
 
@@ -42,7 +42,7 @@ pub(super) fn one_by_one_sentences(steps: &Steps, titles: &Titles) -> Vec<String
     steps.iter().map(|step| format!("{} is approved one by one.", titles.step(step))).collect()
 }
 
-pub(super) fn restrict(withdraw_at: &mut Steps, one_by_one: &mut Steps, limit: &Controls, weaker: &mut Weaker) {
+pub(super) fn restrict(withdraw_at: &mut Steps, one_by_one: &mut Steps, limit: &Controls, weaker: &mut Weakenings) {
     let both = &*withdraw_at & &limit.withdraw_at;
     weaker.narrow(withdraw_at, both, "withdraw_at: requesters can cancel their runs at other steps");
     for step in &limit.one_by_one {

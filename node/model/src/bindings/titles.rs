@@ -7,11 +7,11 @@ use agentprocess::json::Value;
 use quorate_proto::controls::Controls;
 use quorate_proto::titles::Titles;
 
-use super::order::Weaker;
+use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::versions::all_steps;
 use super::write::{filled, labels, object};
-use crate::input::Declared;
+use crate::input::FieldSpec;
 use crate::view::shown::one_line;
 
 const ENTRIES_MAX: usize = 300;
@@ -26,7 +26,7 @@ fn field_names(process: &Process) -> Vec<String> {
         .filter_map(|fields| fields.source.as_ref())
         .flat_map(agentprocess::json::Object::iter);
     let names = |(name, source): (&str, _)| {
-        Declared::parse(source).columns.into_iter().map(|column| column.name).chain([name.to_owned()])
+        FieldSpec::parse(source).columns.into_iter().map(|column| column.name).chain([name.to_owned()])
     };
     declared.flat_map(names).collect()
 }
@@ -81,6 +81,6 @@ pub(super) fn write(Titles { process, steps, roles, fields, units: _ }: &Titles)
 }
 
 /// Reports changed titles of a protected process: another currency, or two swapped titles, would mislead approvers.
-pub(super) fn compare(own: &Titles, limit: &Controls, weaker: &mut Weaker) {
+pub(super) fn compare(own: &Titles, limit: &Controls, weaker: &mut Weakenings) {
     weaker.report(limit.protected && *own != limit.titles, "titles: approvers read other titles or units");
 }

@@ -12,7 +12,7 @@ use quorate_statemachine::gates::following;
 use super::actions;
 use super::condition::clause;
 use super::inbound::is_pointer;
-use super::order::Weaker;
+use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::versions::{agent_steps, approvals};
 use super::write::{filled, object};
@@ -253,7 +253,7 @@ pub(super) fn approved_clause(Approved { approvals, values }: &Approved, format:
     after.into_iter().chain((!values.is_empty()).then(|| format!(" with {} from the run", list(&values)))).collect()
 }
 
-pub(super) fn restrict(own: &mut ToolRules, limit: &ToolRules, weaker: &mut Weaker) {
+pub(super) fn restrict(own: &mut ToolRules, limit: &ToolRules, weaker: &mut Weakenings) {
     let before = own.clone();
     for (step, tools) in limit.steps.iter().chain(&before.steps).collect::<BTreeMap<_, _>>() {
         let is_listed = before.steps.contains_key(step);

@@ -12,7 +12,7 @@ use super::gates;
 use super::versions::agent_steps;
 use crate::sentence::{leads_to, list};
 use crate::view::instruction::in_utc;
-use crate::view::shown::{AnyFormat, Titled};
+use crate::view::shown::{AnyFormat, FormatWithTitles};
 
 /// Maximum number of tools that a card of the map names. Beyond it, the card counts them.
 const TOOLS_ON_CARD_MAX: usize = 3;
@@ -36,7 +36,7 @@ pub struct WritingTool {
 
 /// [`WritingTools::unapproved`] for commands and programs.
 pub fn unapproved_writes(process: &Process, controls: &Controls) -> Vec<String> {
-    WritingTools::of(process, controls, &Titled(&in_utc, &controls.titles)).unapproved
+    WritingTools::of(process, controls, &FormatWithTitles(&in_utc, &controls.titles)).unapproved
 }
 
 impl WritingTools {

@@ -10,7 +10,7 @@ use quorate_proto::figures::{
     bucket_ms,
 };
 
-use super::versions::{Combined, Versions, combine, has_figures};
+use super::versions::{CombinedVersions, Versions, combine, has_figures};
 use super::{PASSES_MIN, date};
 use crate::admin::{
     ApprovalFigures, BlindFigures, CheckFigures, OpenStepFigures, OpenWorkFigures, Passes, Percentiles, ProcessFigures,
@@ -35,7 +35,7 @@ pub fn report(
         duration: percentiles(&counts.total, Counter::Duration),
     });
     let by_version = by_version.collect();
-    let Combined { steps: defined, counts } = combine(versions, counts);
+    let CombinedVersions { steps: defined, counts } = combine(versions, counts);
     let total = &counts.total;
     let numbered = || (0u32..).zip(&defined);
     let all_ms = numbered().map(|(position, _)| value(total, &Counter::Step(position, StepCounter::TotalMs)));

@@ -11,15 +11,15 @@ pub const VERSIONS_MAX: usize = 50;
 /// The versions of a process, by number.
 pub type Versions = BTreeMap<u32, Process>;
 
-pub(super) struct Combined<'a> {
+pub(super) struct CombinedVersions<'a> {
     /// Each step id once, as its newest version defines it.
     pub steps: Vec<&'a Step>,
     /// The combined counts. Their step positions refer to `steps`.
     pub counts: FigureCounts,
 }
 
-pub(super) fn combine(versions: &Versions, mut counts: BTreeMap<u32, FigureCounts>) -> Combined<'_> {
-    let mut combined = Combined { steps: Vec::new(), counts: FigureCounts::default() };
+pub(super) fn combine(versions: &Versions, mut counts: BTreeMap<u32, FigureCounts>) -> CombinedVersions<'_> {
+    let mut combined = CombinedVersions { steps: Vec::new(), counts: FigureCounts::default() };
     let mut positions: BTreeMap<&str, u32> = BTreeMap::new();
     for (number, process) in versions.iter().rev() {
         for step in process.steps.iter().filter(|step| has_figures(step)) {

@@ -48,11 +48,11 @@ pub enum Request {
 pub struct Delivery {
     /// The delivery's id, or `None` if it has no valid one. Then it asks for no action.
     pub id: Option<String>,
-    pub wish: Wish,
+    pub wish: Intent,
 }
 
 #[derive(Debug, PartialEq)]
-pub enum Wish {
+pub enum Intent {
     Act(Content),
     /// The delivery is ignored for this reason.
     Ignored(String),
@@ -103,7 +103,7 @@ pub fn read(webhook: &InboundWebhook, inputs: Inputs<'_>, headers: &Headers, bod
         // An id in a header is known even if the body cannot be read.
         let scope = Scope { headers, body: &Value::Null, element: &Value::Null };
         let id = scope.id(&sender.ids, None).ok().filter(|_| webhook.options.each.is_none());
-        Request::One(Delivery { id, wish: Wish::Invalid(refusal) })
+        Request::One(Delivery { id, wish: Intent::Invalid(refusal) })
     };
     let body = match parse(headers, body) {
         Ok(body) => body,
@@ -117,13 +117,14 @@ pub fn read(webhook: &InboundWebhook, inputs: Inputs<'_>, headers: &Headers, bod
     let Some(pointer) = &webhook.options.each else {
         return Request::One(whole.delivery(webhook, &sender, inputs, None));
     };
-    let ignore = |reason| Request::One(Delivery { id: whole.id(&sender.ids, None).ok(), wish: Wish::Ignored(reason) });
+    let ignore =
+        |reason| Request::One(Delivery { id: whole.id(&sender.ids, None).ok(), wish: Intent::Ignored(reason) });
     // A ping has no list.
     let of_request = webhook.options.filter.0.iter().filter(|comparison| !is_in_element(&comparison.path));
     match whole.filter(of_request) {
-        Some(Wish::Ignored(reason)) => return ignore(reason),
-        Some(Wish::Invalid(refusal)) => return refuse(refusal),
-        Some(Wish::Act(_)) | None => {}
+        Some(Intent::Ignored(reason)) => return ignore(reason),
+        Some(Intent::Invalid(refusal)) => return refuse(refusal),
+        Some(Intent::Act(_)) | None => {}
     }
     match at(&body, pointer).and_then(Value::as_array) {
         None => refuse(invalid(format!("The body has no list at \"{pointer}\". Correct the body or the bindings."))),
@@ -182,8 +183,8 @@ impl Scope<'_> {
         let id = self.id(&sender.ids, index);
         let wish = match (self.filter(webhook.options.filter.0.iter()), &id) {
             (Some(wish), _) => wish,
-            (None, Err(refusal)) => Wish::Invalid(refusal.clone()),
-            (None, Ok(_)) => self.content(webhook, sender, inputs).map_or_else(Wish::Invalid, Wish::Act),
+            (None, Err(refusal)) => Intent::Invalid(refusal.clone()),
+            (None, Ok(_)) => self.content(webhook, sender, inputs).map_or_else(Intent::Invalid, Intent::Act),
         };
         Delivery { id: id.ok(), wish }
     }
@@ -207,13 +208,13 @@ impl Scope<'_> {
     }
 
     /// Applies a filter, and returns `None` if all comparisons hold. Headers come first, since they name the kind of a delivery.
-    fn filter<'c>(&self, comparisons: impl DoubleEndedIterator<Item = &'c Comparison>) -> Option<Wish> {
+    fn filter<'c>(&self, comparisons: impl DoubleEndedIterator<Item = &'c Comparison>) -> Option<Intent> {
         let mismatches = comparisons.rev().filter_map(|comparison| self.mismatch(comparison));
-        mismatches.min_by_key(|wish| matches!(wish, Wish::Invalid(_)))
+        mismatches.min_by_key(|wish| matches!(wish, Intent::Invalid(_)))
     }
 
     /// A missing value matches only `exists: false`. An amount in doubt is refused, because ignoring it could lose a large order.
-    fn mismatch(&self, comparison: &Comparison) -> Option<Wish> {
+    fn mismatch(&self, comparison: &Comparison) -> Option<Intent> {
         let Comparison { path, value: limit, .. } = comparison;
         let kind = match limit.as_array().and_then(<[Value]>::first).unwrap_or(limit) {
             Value::Number(_) => FieldType::Number,
@@ -230,11 +231,11 @@ impl Scope<'_> {
             _ if found.is_none() => "is missing",
             Some(false) => "has another value",
             None if is_text && comparison.relation.needs_numbers() => {
-                return Some(Wish::Invalid(invalid(format!("The filter cannot compare {path}: {NUMBER_FORM}."))));
+                return Some(Intent::Invalid(invalid(format!("The filter cannot compare {path}: {NUMBER_FORM}."))));
             }
             None => "has another type",
         };
-        Some(Wish::Ignored(format!("{path} {problem}. The filter takes it if it {}.", comparison.predicate())))
+        Some(Intent::Ignored(format!("{path} {problem}. The filter takes it if it {}.", comparison.predicate())))
     }
 
     fn content(&self, webhook: &InboundWebhook, sender: &Sender, inputs: Inputs<'_>) -> Result<Content, Refusal> {

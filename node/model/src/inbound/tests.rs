@@ -27,9 +27,9 @@ fn outcomes(webhook: &InboundWebhook, kind: &str, body: &str) -> String {
     let headers = [("webhook-id", "d"), ("content-type", "application/x-www-form-urlencoded; charset=UTF-8")];
     let headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
     let show = |Delivery { id, wish }| match wish {
-        Wish::Act(content) => format!("{} {}", id.unwrap(), content.fields),
-        Wish::Ignored(_) => "ignored".to_owned(),
-        Wish::Invalid(_) => "invalid".to_owned(),
+        Intent::Act(content) => format!("{} {}", id.unwrap(), content.fields),
+        Intent::Ignored(_) => "ignored".to_owned(),
+        Intent::Invalid(_) => "invalid".to_owned(),
     };
     match read(webhook, Inputs { fields: Some(&inputs), key: None }, &headers, body.as_bytes()) {
         Request::Challenge(text) => text,
@@ -166,7 +166,7 @@ fn a_preset_knows_the_test_flag_of_its_sender() {
                 Request::Challenge(text) => panic!("{text}"),
             };
             assert!(
-                matches!(wish, Wish::Act(content) if content.is_test_only == is_test),
+                matches!(wish, Intent::Act(content) if content.is_test_only == is_test),
                 "{sender} {header:?} {body}"
             );
         }
@@ -232,7 +232,7 @@ fn a_start_and_an_event_have_one_key() {
         let (inputs, body) = (Inputs { fields: Some(&fields), key: Some("v") }, format!(r#"{{"v":{sent}}}"#));
         let [start, event] =
             webhooks.each_ref().map(|webhook| match read(webhook, inputs, &headers, body.as_bytes()) {
-                Request::One(Delivery { wish: Wish::Act(content), .. }) => content,
+                Request::One(Delivery { wish: Intent::Act(content), .. }) => content,
                 other @ (Request::One(_) | Request::Several(_) | Request::Challenge(_)) => panic!("{other:?}"),
             });
         let started = key_text(start.fields.get("v").unwrap()).unwrap();

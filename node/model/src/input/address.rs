@@ -4,20 +4,20 @@ use std::collections::BTreeSet;
 
 use agentprocess::is_valid_person;
 
-use super::{Reading, Unclear, is_invisible, narrow};
+use super::{InputError, Interpretation, is_invisible, narrow};
 
 /// Maximum number of addresses from which a person is asked to choose.
 const CHOICES_MAX: usize = 10;
 
-pub(super) fn read(typed: &str) -> Result<String, Unclear> {
+pub(super) fn read(typed: &str) -> Result<String, InputError> {
     let mut found = all(typed).unwrap_or_default();
     match found.len() {
         1 => Ok(found.remove(0)),
-        2..=CHOICES_MAX => Err(Unclear {
+        2..=CHOICES_MAX => Err(InputError {
             message: "only one address is possible".to_owned(),
-            readings: found.into_iter().map(|text| Reading { label: text.clone(), text }).collect(),
+            readings: found.into_iter().map(|text| Interpretation { label: text.clone(), text }).collect(),
         }),
-        _ => Err(Unclear::new("an e-mail address is needed, such as name@example.com")),
+        _ => Err(InputError::new("an e-mail address is needed, such as name@example.com")),
     }
 }
 

@@ -9,7 +9,7 @@ use agentprocess::json::Value;
 const COLUMNS_MAX: usize = 100;
 
 #[derive(Clone, Debug)]
-pub struct Declared {
+pub struct FieldSpec {
     pub kind: FieldType,
     pub help: String,
     pub is_optional: bool,
@@ -28,7 +28,7 @@ pub struct Column {
     pub kind: FieldType,
 }
 
-impl Declared {
+impl FieldSpec {
     /// Parses a type name, or an object with `type`.
     pub fn parse(source: &Value) -> Self {
         let text = |name| source.as_object().and_then(|source| source.get(name)).and_then(Value::as_str);
@@ -73,8 +73,8 @@ impl Declared {
 }
 
 impl Column {
-    pub fn declared(&self) -> Declared {
-        Declared::of(self.kind)
+    pub fn declared(&self) -> FieldSpec {
+        FieldSpec::of(self.kind)
     }
 }
 

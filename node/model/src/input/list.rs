@@ -7,7 +7,7 @@ use agentprocess::json::Value;
 use jiff::tz::TimeZone;
 
 use super::object::{self, object, read_any, read_json};
-use super::{Column, Declared, Reading, Unclear, address, read};
+use super::{Column, FieldSpec, InputError, Interpretation, address, read};
 
 /// Limits of a pasted table. Each row repeats the names of the columns.
 const ROWS_MAX: usize = 1000;
@@ -27,7 +27,7 @@ pub fn elements(kind: FieldType, typed: &str) -> Vec<String> {
 }
 
 /// A whole list in one text: JSON, a table, or values with a separator.
-pub fn read_list(declared: &Declared, typed: &str, zone: &TimeZone) -> Result<Value, Unclear> {
+pub fn read_list(declared: &FieldSpec, typed: &str, zone: &TimeZone) -> Result<Value, InputError> {
     let (item, text) = (declared.item(), typed.trim());
     if text.is_empty() {
         return Ok(Value::Array(Vec::new()));
@@ -51,24 +51,24 @@ pub fn read_list(declared: &Declared, typed: &str, zone: &TimeZone) -> Result<Va
     let has_one_meaning = read(&item, text, zone).err().is_none_or(|unclear| unclear.readings.is_empty());
     match (whole, read_all(&several)) {
         (Ok(one), Ok(many)) if one != many => {
-            let reading = |list: Value, label: String| Reading { text: list.to_string(), label };
+            let reading = |list: Value, label: String| Interpretation { text: list.to_string(), label };
             let readings =
                 vec![reading(one, "one element".to_owned()), reading(many, "a list of the parts".to_owned())];
-            Err(Unclear::between(text, readings))
+            Err(InputError::between(text, readings))
         }
         (Err(_), Ok(many)) if has_one_meaning => Ok(many),
         (whole, _) => whole,
     }
 }
 
-fn each<T>(parts: &[T], read_one: impl Fn(&T) -> Result<Value, Unclear>) -> Result<Value, Unclear> {
+fn each<T>(parts: &[T], read_one: impl Fn(&T) -> Result<Value, InputError>) -> Result<Value, InputError> {
     let values = parts.iter().zip(1_usize..).map(|(part, number)| {
-        read_one(part).map_err(|unclear| Unclear::new(format!("in element {number}, {unclear}")))
+        read_one(part).map_err(|unclear| InputError::new(format!("in element {number}, {unclear}")))
     });
     values.collect::<Result<Vec<_>, _>>().map(Value::from)
 }
 
-fn read_row(columns: &[Column], row: &[String], zone: &TimeZone) -> Result<Value, Unclear> {
+fn read_row(columns: &[Column], row: &[String], zone: &TimeZone) -> Result<Value, InputError> {
     let mut members = Vec::new();
     for (column, text) in columns.iter().zip(row).filter(|(_, text)| !text.is_empty()) {
         members.push((column.name.clone(), read(&column.declared(), text, zone)?));
@@ -81,7 +81,7 @@ fn split(text: &str, separators: &[char]) -> Vec<String> {
 }
 
 /// The cells of a pasted table, in the order of the columns. A first row with their names says which is which.
-pub fn pasted_rows(columns: &[Column], typed: &str) -> Result<Vec<Vec<String>>, Unclear> {
+pub fn pasted_rows(columns: &[Column], typed: &str) -> Result<Vec<Vec<String>>, InputError> {
     let simple = |name: &str| name.to_lowercase().replace(|c: char| !c.is_alphanumeric(), "");
     let mut rows = table(typed);
     let header = rows.first().map(Vec::as_slice).unwrap_or_default();
@@ -97,13 +97,13 @@ pub fn pasted_rows(columns: &[Column], typed: &str) -> Result<Vec<Vec<String>>, 
         rows.remove(0);
         positions
     } else {
-        return Err(Unclear::new(format!("the first pasted row names other columns; these are possible: {names}")));
+        return Err(InputError::new(format!("the first pasted row names other columns; these are possible: {names}")));
     };
     if rows.len() > ROWS_MAX {
-        return Err(Unclear::new(format!("at most {ROWS_MAX} rows can be pasted; attach a file instead")));
+        return Err(InputError::new(format!("at most {ROWS_MAX} rows can be pasted; attach a file instead")));
     }
     if rows.iter().any(|row| row.len() > order.len()) {
-        return Err(Unclear::new(format!("a pasted row has too many cells; the columns are {names}")));
+        return Err(InputError::new(format!("a pasted row has too many cells; the columns are {names}")));
     }
     let arrange = |row: Vec<String>| {
         let mut cells = vec![String::new(); columns.len()];

@@ -22,7 +22,7 @@ use agentprocess::json::{Number, Value};
 use jiff::tz::TimeZone;
 
 pub use column::{DateOrder, date_in_order, number_with_mark, plain_cell};
-pub use declared::{Column, Declared};
+pub use declared::{Column, FieldSpec};
 pub use list::{elements, pasted_rows, read_list};
 pub use object::object;
 pub use saved::{decode, token};
@@ -30,28 +30,28 @@ pub(crate) use time::with_own_zone;
 
 /// Why a text has no value yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unclear {
+pub struct InputError {
     /// The cause. Without readings, also the repair.
     pub message: String,
     /// What the person can choose from.
-    pub readings: Vec<Reading>,
+    pub readings: Vec<Interpretation>,
 }
 
 /// One of several meanings of a text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reading {
+pub struct Interpretation {
     /// A text that has only this meaning.
     pub text: String,
     /// The value as people read it, such as `1 February 2027`.
     pub label: String,
 }
 
-impl Unclear {
+impl InputError {
     fn new(message: impl Into<String>) -> Self {
         Self { message: message.into(), readings: Vec::new() }
     }
 
-    fn between(typed: &str, readings: Vec<Reading>) -> Self {
+    fn between(typed: &str, readings: Vec<Interpretation>) -> Self {
         Self {
             message: format!("“{}” has more than one meaning", agentprocess::truncate_for_issue(typed)), readings
         }
@@ -59,10 +59,10 @@ impl Unclear {
 }
 
 /// The cause and the repair, for those who cannot be asked.
-impl fmt::Display for Unclear {
+impl fmt::Display for InputError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)?;
-        for (index, Reading { text, label }) in self.readings.iter().enumerate() {
+        for (index, Interpretation { text, label }) in self.readings.iter().enumerate() {
             write!(f, "{} {text}", if index == 0 { "; write" } else { ", or" })?;
             if label != text {
                 write!(f, " for {label}")?;
@@ -74,15 +74,15 @@ impl fmt::Display for Unclear {
 
 /// The value of a text. A time without a zone is in `zone`. A list is JSON or else text, like an element without a type: see
 /// [`read_list`] for a whole list.
-pub fn read(declared: &Declared, typed: &str, zone: &TimeZone) -> Result<Value, Unclear> {
-    let Declared { kind, choices, .. } = declared;
+pub fn read(declared: &FieldSpec, typed: &str, zone: &TimeZone) -> Result<Value, InputError> {
+    let FieldSpec { kind, choices, .. } = declared;
     if choices.iter().any(|choice| choice == typed) {
         return Ok(value(*kind, typed));
     }
     let found = match kind {
         FieldType::String => typed.into(),
         FieldType::Number => number::read(&plain(typed))?,
-        FieldType::Boolean => boolean(&plain(typed)).ok_or_else(|| Unclear::new("choose yes or no"))?.into(),
+        FieldType::Boolean => boolean(&plain(typed)).ok_or_else(|| InputError::new("choose yes or no"))?.into(),
         FieldType::Date => year::checked(&plain(typed), &time::read_date)?.into(),
         FieldType::Datetime => year::checked(&plain(typed), &|text| time::read_datetime(text, zone))?.into(),
         FieldType::Person => address::read(typed)?.into(),
@@ -96,7 +96,7 @@ pub fn read(declared: &Declared, typed: &str, zone: &TimeZone) -> Result<Value, 
     let similar: Vec<_> = choices.iter().filter(|choice| choice.to_lowercase() == lower).collect();
     match similar[..] {
         [choice] => Ok(value(*kind, choice)),
-        _ => Err(Unclear::new(format!("choose one of {}", choices.join(", ")))),
+        _ => Err(InputError::new(format!("choose one of {}", choices.join(", ")))),
     }
 }
 
@@ -127,7 +127,7 @@ pub fn value(kind: FieldType, written: &str) -> Value {
 }
 
 /// A text from which [`read`] gets this value without a question.
-pub fn text(declared: &Declared, value: &Value, zone: &TimeZone) -> String {
+pub fn text(declared: &FieldSpec, value: &Value, zone: &TimeZone) -> String {
     if let Some(choice) = declared.choices.iter().find(|choice| self::value(declared.kind, choice) == *value) {
         return choice.clone();
     }

@@ -2,19 +2,19 @@
 
 use agentprocess::json::{Number, Value};
 
-use super::{Reading, Unclear, is_digits};
+use super::{InputError, Interpretation, is_digits};
 
 const DECIMAL_MARKS: [char; 3] = [',', '.', '\u{66b}'];
 const GROUP_MARKS: [char; 4] = [',', '.', ' ', '\''];
 
-pub(super) fn read(text: &str) -> Result<Value, Unclear> {
+pub(super) fn read(text: &str) -> Result<Value, InputError> {
     // Prices without cents, such as `12,-`.
     let price = text.strip_suffix('-').filter(|whole| whole.len() > 1 && whole.ends_with([',', '.']));
     let text = &price.map_or_else(|| text.to_owned(), |whole| format!("{whole}00"));
     match readings(text).as_slice() {
-        [] => Err(Unclear::new("a number is needed, such as 4250.00, without a unit")),
+        [] => Err(InputError::new("a number is needed, such as 4250.00, without a unit")),
         [number] => Ok(number.clone().into()),
-        several => Err(Unclear::between(text, several.iter().map(describe).collect())),
+        several => Err(InputError::between(text, several.iter().map(describe).collect())),
     }
 }
 
@@ -28,11 +28,11 @@ pub(super) fn is_ambiguous(text: &str) -> bool {
     readings(text).len() > 1
 }
 
-fn describe(number: &Number) -> Reading {
+fn describe(number: &Number) -> Interpretation {
     let text = number.canonical();
-    let Some((whole, _)) = text.split_once('.') else { return Reading { label: text.clone(), text } };
+    let Some((whole, _)) = text.split_once('.') else { return Interpretation { label: text.clone(), text } };
     let label = format!("{text} ({whole} and a fraction)");
-    Reading { text: if is_ambiguous(&text) { format!("{text}0") } else { text }, label }
+    Interpretation { text: if is_ambiguous(&text) { format!("{text}0") } else { text }, label }
 }
 
 fn readings(text: &str) -> Vec<Number> {

@@ -2,21 +2,21 @@
 
 use agentprocess::json::{self, DEPTH_MAX, Object, Value};
 
-use super::{Unclear, is_digits, is_invisible, number};
+use super::{InputError, is_digits, is_invisible, number};
 
 /// Maximum nesting depth of a typed value. With the levels around its field, arguments may not be deeper.
 const TEXT_DEPTH_MAX: usize = 98;
 const LINES_NEEDED: &str = "lines such as “town: Leipzig” are needed, each name once";
 
 /// JSON, or lines such as `town: Leipzig`.
-pub(super) fn read(text: &str) -> Result<Object, Unclear> {
+pub(super) fn read(text: &str) -> Result<Object, InputError> {
     if text.starts_with(['{', '[']) {
-        return read_json(text)?.as_object().cloned().ok_or_else(|| Unclear::new(LINES_NEEDED));
+        return read_json(text)?.as_object().cloned().ok_or_else(|| InputError::new(LINES_NEEDED));
     }
     read_lines(text)
 }
 
-pub(super) fn read_json(text: &str) -> Result<Value, Unclear> {
+pub(super) fn read_json(text: &str) -> Result<Value, InputError> {
     json::parse(text.as_bytes(), TEXT_DEPTH_MAX).map_err(|error| {
         let (before, after) = text.split_at_checked(error.offset).unwrap_or((text, ""));
         let repair = if after.starts_with(['“', '”', '„', '‘', '\'']) {
@@ -26,7 +26,7 @@ pub(super) fn read_json(text: &str) -> Result<Value, Unclear> {
         } else {
             error.message.as_str()
         };
-        Unclear::new(format!("this JSON has an error at character {}; {repair}", before.chars().count() + 1))
+        InputError::new(format!("this JSON has an error at character {}; {repair}", before.chars().count() + 1))
     })
 }
 
@@ -52,17 +52,17 @@ pub(super) fn write_any(value: &Value) -> String {
 }
 
 /// Refuses other text with colons, such as a URL, a sentence with a time, or a piece of JSON or YAML.
-fn read_lines(text: &str) -> Result<Object, Unclear> {
+fn read_lines(text: &str) -> Result<Object, InputError> {
     let (mut members, mut follows_heading) = (Vec::new(), false);
     for line in text.lines().filter(|line| !line.trim().is_empty()) {
         if follows_heading && line.starts_with([' ', '\t']) {
-            return Err(Unclear::new("lines cannot be nested; remove the indentation, or write JSON"));
+            return Err(InputError::new("lines cannot be nested; remove the indentation, or write JSON"));
         }
-        let (name, value) = split_line(line).ok_or_else(|| Unclear::new(LINES_NEEDED))?;
+        let (name, value) = split_line(line).ok_or_else(|| InputError::new(LINES_NEEDED))?;
         follows_heading = value.is_empty();
         members.push((name.to_owned(), read_part(value)?));
     }
-    object(members).filter(|object| !object.is_empty()).ok_or_else(|| Unclear::new(LINES_NEEDED))
+    object(members).filter(|object| !object.is_empty()).ok_or_else(|| InputError::new(LINES_NEEDED))
 }
 
 fn split_line(line: &str) -> Option<(&str, &str)> {
@@ -75,18 +75,20 @@ fn split_line(line: &str) -> Option<(&str, &str)> {
     (is_name && !is_time && !value.starts_with("//")).then(|| (name, value.trim()))
 }
 
-fn read_part(text: &str) -> Result<Value, Unclear> {
+fn read_part(text: &str) -> Result<Value, InputError> {
     if text.starts_with('{') {
         return read_json(text);
     }
     let value = read_any(text);
     let is_unquoted = value.as_str() == Some(text);
     if is_unquoted && text.starts_with('"') && text.ends_with("\",") {
-        return Err(Unclear::new("remove the comma at the end of each line"));
+        return Err(InputError::new("remove the comma at the end of each line"));
     }
     let starts_part = |rest: &str| rest.trim().split_once(": ").is_some_and(|(name, _)| !name.contains(' '));
     if is_unquoted && text.split([',', ';']).skip(1).any(starts_part) {
-        return Err(Unclear::new("a line has several parts; give each its own line, or put the text in double quotes"));
+        return Err(InputError::new(
+            "a line has several parts; give each its own line, or put the text in double quotes",
+        ));
     }
     Ok(value)
 }

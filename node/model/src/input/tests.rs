@@ -12,12 +12,12 @@ fn berlin() -> TimeZone {
     TimeZone::get("Europe/Berlin").unwrap()
 }
 
-fn declared(source: &str) -> Declared {
-    Declared::parse(&json::parse(source.as_bytes(), 9).unwrap())
+fn declared(source: &str) -> FieldSpec {
+    FieldSpec::parse(&json::parse(source.as_bytes(), 9).unwrap())
 }
 
 /// The value as JSON, the readings after `?`, or the message after `!`.
-fn outcome(result: Result<Value, Unclear>) -> String {
+fn outcome(result: Result<Value, InputError>) -> String {
     match result {
         Ok(value) => value.to_string().trim_matches('"').to_owned(),
         Err(unclear) if unclear.readings.is_empty() => format!("! {}", unclear.message),
@@ -28,7 +28,7 @@ fn outcome(result: Result<Value, Unclear>) -> String {
 /// Of a message, the start is enough.
 fn assert_read(kind: FieldType, cases: &[(&str, &str)]) {
     for (typed, expected) in cases {
-        let found = outcome(read(&Declared::of(kind), typed, &berlin()));
+        let found = outcome(read(&FieldSpec::of(kind), typed, &berlin()));
         assert!(found == *expected || (expected.starts_with('!') && found.starts_with(expected)), "{typed:?}: {found}");
     }
 }
@@ -37,7 +37,7 @@ fn assert_read(kind: FieldType, cases: &[(&str, &str)]) {
 fn a_number_with_two_readings_is_asked_about() {
     let cases = [("48.000", "? 48000 | 48"), ("1,125", "? 1.1250 | 1125"), ("-2.500", "? -2500 | -2.5")];
     assert_read(FieldType::Number, &cases);
-    let unclear = read(&Declared::of(FieldType::Number), "1.125", &berlin()).unwrap_err();
+    let unclear = read(&FieldSpec::of(FieldType::Number), "1.125", &berlin()).unwrap_err();
     assert_eq!(
         unclear.to_string(),
         "“1.125” has more than one meaning; write 1125, or 1.1250 for 1.125 (1 and a fraction)"
@@ -154,7 +154,7 @@ fn a_time_that_the_clocks_skip_or_repeat_is_asked_about() {
         ("2027-10-31 02:30 CET", "2027-10-31T02:30:00+01:00"),
     ];
     assert_read(FieldType::Datetime, &cases);
-    let field = Declared::of(FieldType::Datetime);
+    let field = FieldSpec::of(FieldType::Datetime);
     let unclear = read(&field, "2027-03-28T02:30", &berlin()).unwrap_err();
     assert_eq!(unclear.message, "the clocks in Europe/Berlin skip 02:30 on that day");
     assert_eq!(text(&field, &"2027-07-18T15:30:00.250Z".into(), &berlin()), "2027-07-18T17:30:00.25");
@@ -194,7 +194,7 @@ fn lines_of_an_object_are_stored_as_meant_or_refused() {
         ("Meet at 10:30", "! lines such as"),
     ];
     assert_read(FieldType::Object, &cases);
-    let field = Declared::of(FieldType::Object);
+    let field = FieldSpec::of(FieldType::Object);
     for source in [r#"{"a":12E3,"b":"12E3"}"#, r#"{"a":"x, b: y"}"#, r#"{"- a":1}"#, r#"{"a":"{"}"#] {
         let value = json::parse(source.as_bytes(), 9).unwrap();
         assert_eq!(read(&field, &text(&field, &value, &berlin()), &berlin()), Ok(value));
@@ -222,7 +222,7 @@ fn an_unusual_year_is_asked_about() {
     ];
     assert_read(FieldType::Datetime, &times);
     for (kind, stored) in [(FieldType::Date, "0001-01-01"), (FieldType::Datetime, "0001-01-01T00:00:00Z")] {
-        let (field, value) = (Declared::of(kind), Value::from(stored));
+        let (field, value) = (FieldSpec::of(kind), Value::from(stored));
         assert_eq!(read(&field, &text(&field, &value, &berlin()), &berlin()), Ok(value));
     }
 }
@@ -303,7 +303,7 @@ const ZONES: [&str; 5] =
 
 /// The value, or the value of each reading. A reading must not lead to a further question.
 fn meanings(kind: FieldType, typed: &str, zone: &TimeZone) -> Vec<Value> {
-    let field = Declared::of(kind);
+    let field = FieldSpec::of(kind);
     match read(&field, typed, zone) {
         Ok(value) => vec![value],
         Err(unclear) => unclear.readings.iter().map(|reading| read(&field, &reading.text, zone).unwrap()).collect(),
@@ -333,7 +333,7 @@ proptest! {
         // Only one mark before exactly three digits is worth a question.
         let may_ask = (fraction.len() == 4 && whole.len() <= 3) || (fraction.is_empty() && (4..=6).contains(&whole.len()));
         prop_assert!(found.len() == 1 || may_ask, "{}", typed);
-        let shown = text(&Declared::of(FieldType::Number), &meant, &TimeZone::UTC);
+        let shown = text(&FieldSpec::of(FieldType::Number), &meant, &TimeZone::UTC);
         prop_assert_eq!(meanings(FieldType::Number, &shown, &TimeZone::UTC), vec![meant]);
     }
 

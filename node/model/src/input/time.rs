@@ -5,7 +5,7 @@ use jiff::ZonedDateTime;
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 
-use super::{Reading, Unclear, is_digits};
+use super::{InputError, Interpretation, is_digits};
 
 const DATE_NEEDED: &str = "a date is needed, such as 2027-03-18";
 const DATETIME_NEEDED: &str = "a date and a time are needed, such as 2027-03-18 08:30";
@@ -25,32 +25,37 @@ const MONTHS: [&str; 12] = [
     "december dezember décembre diciembre",
 ];
 
-pub(super) fn read_date(text: &str) -> Result<String, Unclear> {
+pub(super) fn read_date(text: &str) -> Result<String, InputError> {
     if is_date(text) {
         return Ok(text.to_owned());
     }
     // Spreadsheets add midnight to a date.
     let day = match split_at_time(text) {
         Some((day, time, "")) if time == Time::midnight() => day,
-        Some(_) => return Err(Unclear::new(format!("{DATE_NEEDED}, without a time"))),
+        Some(_) => return Err(InputError::new(format!("{DATE_NEEDED}, without a time"))),
         None => text,
     };
-    let reading = |date: &Date| Reading { text: date.to_string(), label: date.strftime("%-d %B %Y").to_string() };
+    let reading =
+        |date: &Date| Interpretation { text: date.to_string(), label: date.strftime("%-d %B %Y").to_string() };
     match dates(day).as_slice() {
-        [] => Err(Unclear::new(DATE_NEEDED)),
+        [] => Err(InputError::new(DATE_NEEDED)),
         [date] => Ok(date.to_string()),
-        several => Err(Unclear::between(text, several.iter().map(reading).collect())),
+        several => Err(InputError::between(text, several.iter().map(reading).collect())),
     }
 }
 
 /// Parses a typed date and time, and returns it in RFC 3339.
-pub(super) fn read_datetime(text: &str, own_zone: &TimeZone) -> Result<String, Unclear> {
+pub(super) fn read_datetime(text: &str, own_zone: &TimeZone) -> Result<String, InputError> {
     if Timestamp::parse(text).is_some() {
         return Ok(text.to_owned());
     }
     let Some((day, time, zone_name)) = split_at_time(text) else {
         let is_day = !dates(text).is_empty();
-        return Err(Unclear::new(if is_day { "the time is missing; add it, such as 08:30" } else { DATETIME_NEEDED }));
+        return Err(InputError::new(if is_day {
+            "the time is missing; add it, such as 08:30"
+        } else {
+            DATETIME_NEEDED
+        }));
     };
     let days = dates(day);
     // It means “no end”. jiff has no zones for that day.
@@ -58,7 +63,7 @@ pub(super) fn read_datetime(text: &str, own_zone: &TimeZone) -> Result<String, U
         return Ok(format!("{}T{}Z", Date::MAX, time.strftime("%H:%M:%S%.f")));
     }
     if days.is_empty() {
-        return Err(Unclear::new(DATETIME_NEEDED));
+        return Err(InputError::new(DATETIME_NEEDED));
     }
     let named = zone(zone_name);
     let zone = named.as_ref().unwrap_or(own_zone);
@@ -82,21 +87,21 @@ pub(super) fn read_datetime(text: &str, own_zone: &TimeZone) -> Result<String, U
     if named.is_none() && !zone_name.is_empty() {
         found.retain(|at| change != Some("skip") && at.strftime("%Z").to_string().eq_ignore_ascii_case(zone_name));
         if found.is_empty() {
-            return Err(Unclear::new("the time zone is not clear; write it like +01:00 or Europe/Berlin"));
+            return Err(InputError::new("the time zone is not clear; write it like +01:00 or Europe/Berlin"));
         }
     }
-    let reading = |at: &ZonedDateTime| Reading {
+    let reading = |at: &ZonedDateTime| Interpretation {
         text: at.strftime("%Y-%m-%dT%H:%M:%S%.f%:z").to_string(),
         label: at.strftime("%-d %B %Y, %H:%M (UTC%:z)").to_string(),
     };
     let mut readings: Vec<_> = found.iter().map(reading).filter(|at| Timestamp::parse(&at.text).is_some()).collect();
     match (readings.len(), change) {
-        (0, _) => Err(Unclear::new(DATETIME_NEEDED)),
+        (0, _) => Err(InputError::new(DATETIME_NEEDED)),
         (1, _) => Ok(readings.remove(0).text),
-        (_, None) => Err(Unclear::between(text, readings)),
+        (_, None) => Err(InputError::between(text, readings)),
         (_, Some(change)) => {
             let (place, time) = (zone.iana_name().unwrap_or("your time zone"), time.strftime("%H:%M"));
-            Err(Unclear { message: format!("the clocks in {place} {change} {time} on that day"), readings })
+            Err(InputError { message: format!("the clocks in {place} {change} {time} on that day"), readings })
         }
     }
 }

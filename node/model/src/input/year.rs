@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use agentprocess::time::is_date;
 
-use super::{Reading, Unclear};
+use super::{InputError, Interpretation};
 
 /// The plausible years. Others are typing errors, or belong to other calendars, such as 1405 in Iran and 2570 in Thailand.
 const USUAL: Range<i16> = 1600..2400;
@@ -28,17 +28,18 @@ pub(super) fn confirmed(text: &str) -> String {
 }
 
 /// The result of `read`, unless the year is unusual.
-pub(super) fn checked(text: &str, read: &dyn Fn(&str) -> Result<String, Unclear>) -> Result<String, Unclear> {
+pub(super) fn checked(text: &str, read: &dyn Fn(&str) -> Result<String, InputError>) -> Result<String, InputError> {
     if !is_unusual(text) {
         return read(text.strip_prefix(EXPANDED).unwrap_or(text));
     }
     let (year, rest) = text.split_at(4);
     let guesses = year.strip_prefix("00").into_iter().flat_map(|end| [format!("20{end}"), format!("19{end}")]);
     let guesses = guesses.filter_map(|year| {
-        Some(Reading { text: read(&format!("{year}{rest}")).ok()?, label: format!("the year {year}") })
+        Some(Interpretation { text: read(&format!("{year}{rest}")).ok()?, label: format!("the year {year}") })
     });
-    let typed = read(text).map(|text| Reading { text: confirmed(&text), label: format!("the year {year}, as typed") });
+    let typed =
+        read(text).map(|text| Interpretation { text: confirmed(&text), label: format!("the year {year}, as typed") });
     let readings: Vec<_> = guesses.chain(typed).collect();
     let repair = if readings.is_empty() { "; correct it" } else { "" };
-    Err(Unclear { message: format!("the year {year} is unusual{repair}"), readings })
+    Err(InputError { message: format!("the year {year} is unusual{repair}"), readings })
 }

@@ -25,14 +25,14 @@ const LATE_START: Timestamp = Timestamp(94_030_000_000_000);
 const FOLD_MAX: SignedDuration = SignedDuration::from_secs(3 * 3600);
 
 #[derive(Clone, Debug)]
-pub struct Times {
+pub struct CronSchedule {
     cron: Cron,
     zone: TimeZone,
 }
 
 /// An error says what is wrong, and how to repair it.
-pub fn check(cron: &str, zone: &str) -> Result<Times, String> {
-    Ok(Times { cron: check_cron(cron)?, zone: check_zone(zone)? })
+pub fn check(cron: &str, zone: &str) -> Result<CronSchedule, String> {
+    Ok(CronSchedule { cron: check_cron(cron)?, zone: check_zone(zone)? })
 }
 
 pub fn check_zone(zone: &str) -> Result<TimeZone, String> {
@@ -60,7 +60,7 @@ fn parse_cron(text: &str) -> Result<Cron, String> {
     if cron.pattern.seconds.values().len() != 1 {
         return Err("starts more than once a minute; the first of 6 fields must be one second from 0 to 59".to_owned());
     }
-    let times = Times { cron, zone: TimeZone::UTC };
+    let times = CronSchedule { cron, zone: TimeZone::UTC };
     times.next(LATE_START).ok_or("matches no date; correct the day or the month")?;
     Ok(times.cron)
 }
@@ -83,7 +83,7 @@ pub fn inputs_at(schedule: &Schedule, time: Timestamp) -> Object {
     inputs
 }
 
-impl Times {
+impl CronSchedule {
     /// The first time after `after`.
     pub fn next(&self, after: Timestamp) -> Option<Timestamp> {
         let local = self.local(after)?;

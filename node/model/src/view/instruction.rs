@@ -8,7 +8,7 @@ use agentprocess::time::Timestamp;
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd, TextMergeStream};
 use quorate_proto::titles::NO_TITLES;
 
-use super::shown::Titled;
+use super::shown::FormatWithTitles;
 use super::shown::{self, AnyFormat};
 
 /// Maximum length of a value in an instruction, in characters. The run data has the whole value.
@@ -81,7 +81,7 @@ impl Values<'_> {
             return None;
         }
         // The author has written the unit, if the sentence needs one.
-        let shown = shown::text(name, value, &Titled(self.time, &NO_TITLES));
+        let shown = shown::text(name, value, &FormatWithTitles(self.time, &NO_TITLES));
         Some((text.len() - rest.len(), name.to_owned(), shown::one_line(&shown, VALUE_MAX)))
             .filter(|(.., shown)| !shown.is_empty())
     }

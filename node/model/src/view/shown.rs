@@ -37,9 +37,9 @@ impl<F: Fn(Timestamp) -> String> Format for F {
 }
 
 /// A format that adds the titles of a process to another format.
-pub struct Titled<'a>(pub AnyFormat<'a>, pub &'a Titles);
+pub struct FormatWithTitles<'a>(pub AnyFormat<'a>, pub &'a Titles);
 
-impl Format for Titled<'_> {
+impl Format for FormatWithTitles<'_> {
     fn time(&self, at: Timestamp) -> String {
         self.0.time(at)
     }
@@ -58,9 +58,9 @@ impl Format for Titled<'_> {
 }
 
 /// A format that adds the names of people to another format.
-pub struct Named<'a>(pub AnyFormat<'a>, pub &'a (dyn Fn(&str) -> String + Sync));
+pub struct FormatWithNames<'a>(pub AnyFormat<'a>, pub &'a (dyn Fn(&str) -> String + Sync));
 
-impl Format for Named<'_> {
+impl Format for FormatWithNames<'_> {
     fn time(&self, at: Timestamp) -> String {
         self.0.time(at)
     }

@@ -29,11 +29,11 @@ const INTERVAL_MS_MAX: u64 = 8;
 
 pub(super) struct CommitDelay {
     clock: Arc<Clock>,
-    load: Mutex<Load>,
+    load: Mutex<ProposalLoad>,
 }
 
 #[derive(Default)]
-struct Load {
+struct ProposalLoad {
     proposals: usize,
     busy_at: Option<Instant>,
     suspended_at: Option<Instant>,
@@ -156,7 +156,7 @@ impl CommitDelay {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Load> {
+    fn lock(&self) -> MutexGuard<'_, ProposalLoad> {
         self.load.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -54,7 +54,7 @@ pub(super) struct StateDigests {
 
 /// The state of a replica, judged by the digests that it knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Verdict {
+enum ConsistencyVerdict {
     /// The result is unknown, because digests are missing.
     Unknown,
     /// A majority has the same digest.
@@ -77,7 +77,7 @@ impl StateDigests {
     }
 
     /// Adds a digest. Returns the verdict on the replica of `node`, and the index of the check.
-    fn add(&self, digest: StateDigest, node: u64, voters: &[u64]) -> (Verdict, u64) {
+    fn add(&self, digest: StateDigest, node: u64, voters: &[u64]) -> (ConsistencyVerdict, u64) {
         let mut by_node = self.by_node.lock().unwrap_or_else(PoisonError::into_inner);
         if by_node.get(&digest.node).is_none_or(|previous| previous.index <= digest.index) {
             by_node.insert(digest.node, digest);
@@ -85,28 +85,28 @@ impl StateDigests {
         let verdict = judge(&by_node, node, voters);
         let index = by_node.get(&node).map_or(0, |own| own.index);
         match verdict {
-            Verdict::Unknown => {}
-            Verdict::Correct => {
+            ConsistencyVerdict::Unknown => {}
+            ConsistencyVerdict::Correct => {
                 self.last_match.store(index, Ordering::Relaxed);
                 self.differs.store(false, Ordering::Relaxed);
             }
-            Verdict::Corrupt | Verdict::NoMajority => self.differs.store(true, Ordering::Relaxed),
+            ConsistencyVerdict::Corrupt | ConsistencyVerdict::NoMajority => self.differs.store(true, Ordering::Relaxed),
         }
         (verdict, index)
     }
 }
 
-fn judge(digests: &BTreeMap<u64, StateDigest>, node: u64, voters: &[u64]) -> Verdict {
-    let Some(own) = digests.get(&node) else { return Verdict::Unknown };
+fn judge(digests: &BTreeMap<u64, StateDigest>, node: u64, voters: &[u64]) -> ConsistencyVerdict {
+    let Some(own) = digests.get(&node) else { return ConsistencyVerdict::Unknown };
     let mut counts: BTreeMap<[u8; 32], usize> = BTreeMap::new();
     for voter in voters.iter().filter_map(|voter| digests.get(voter)).filter(|voter| voter.index == own.index) {
         *counts.entry(voter.digest).or_default() += 1;
     }
     match counts.iter().find(|(_, count)| **count > voters.len() / 2) {
-        Some((digest, _)) if *digest == own.digest => Verdict::Correct,
-        Some(_) => Verdict::Corrupt,
-        None if counts.keys().any(|digest| *digest != own.digest) => Verdict::NoMajority,
-        None => Verdict::Unknown,
+        Some((digest, _)) if *digest == own.digest => ConsistencyVerdict::Correct,
+        Some(_) => ConsistencyVerdict::Corrupt,
+        None if counts.keys().any(|digest| *digest != own.digest) => ConsistencyVerdict::NoMajority,
+        None => ConsistencyVerdict::Unknown,
     }
 }
 
@@ -167,13 +167,15 @@ impl RaftGroups {
     pub(super) async fn receive_digest(&self, group: &Group, digest: StateDigest) {
         let (verdict, index) = group.digests.add(digest, self.context.node, &group.voters());
         match verdict {
-            Verdict::Unknown => {}
-            Verdict::Correct => tracing::debug!(group = %name(group.id), index, "a majority has the same state"),
-            Verdict::NoMajority => tracing::error!(
+            ConsistencyVerdict::Unknown => {}
+            ConsistencyVerdict::Correct => {
+                tracing::debug!(group = %name(group.id), index, "a majority has the same state")
+            }
+            ConsistencyVerdict::NoMajority => tracing::error!(
                 group = %name(group.id), index, other = digest.node,
                 "the states of replicas differ, and no state has a majority"
             ),
-            Verdict::Corrupt => {
+            ConsistencyVerdict::Corrupt => {
                 let why = format!("its state as of entry {index} differs from that of a majority of the replicas");
                 self.stop_forever(group, &format!("{} stops on this node: {why}", name(group.id)), &why).await;
             }
@@ -238,7 +240,7 @@ mod tests {
     use super::*;
 
     /// The verdict on the replica of node 1. Digests are given as node, index, first byte.
-    fn verdict(digests: &[(u64, u64, u8)], voters: &[u64]) -> Verdict {
+    fn verdict(digests: &[(u64, u64, u8)], voters: &[u64]) -> ConsistencyVerdict {
         let digests = digests.iter().map(|(node, index, digest)| {
             let (node, index, digest) = (*node, *index, [*digest; 32]);
             (node, StateDigest { node, index, digest })
@@ -249,36 +251,36 @@ mod tests {
     #[test]
     fn the_digest_of_a_majority_is_right() {
         let three = [1, 2, 3];
-        assert_eq!(verdict(&[(1, 9, 7), (2, 9, 7)], &three), Verdict::Correct);
-        assert_eq!(verdict(&[(1, 9, 7), (2, 9, 6)], &three), Verdict::NoMajority);
-        assert_eq!(verdict(&[(1, 9, 7), (2, 9, 6), (3, 9, 6)], &three), Verdict::Corrupt);
-        assert_eq!(verdict(&[(1, 9, 7), (2, 9, 6), (3, 9, 5)], &three), Verdict::NoMajority);
+        assert_eq!(verdict(&[(1, 9, 7), (2, 9, 7)], &three), ConsistencyVerdict::Correct);
+        assert_eq!(verdict(&[(1, 9, 7), (2, 9, 6)], &three), ConsistencyVerdict::NoMajority);
+        assert_eq!(verdict(&[(1, 9, 7), (2, 9, 6), (3, 9, 6)], &three), ConsistencyVerdict::Corrupt);
+        assert_eq!(verdict(&[(1, 9, 7), (2, 9, 6), (3, 9, 5)], &three), ConsistencyVerdict::NoMajority);
     }
 
     #[test]
     fn missing_digests_and_those_of_other_entries_prove_nothing() {
         let three = [1, 2, 3];
-        assert_eq!(verdict(&[], &three), Verdict::Unknown);
-        assert_eq!(verdict(&[(2, 9, 7), (3, 9, 7)], &three), Verdict::Unknown);
-        assert_eq!(verdict(&[(1, 9, 7)], &three), Verdict::Unknown);
-        assert_eq!(verdict(&[(1, 9, 7), (2, 8, 6)], &three), Verdict::Unknown);
+        assert_eq!(verdict(&[], &three), ConsistencyVerdict::Unknown);
+        assert_eq!(verdict(&[(2, 9, 7), (3, 9, 7)], &three), ConsistencyVerdict::Unknown);
+        assert_eq!(verdict(&[(1, 9, 7)], &three), ConsistencyVerdict::Unknown);
+        assert_eq!(verdict(&[(1, 9, 7), (2, 8, 6)], &three), ConsistencyVerdict::Unknown);
     }
 
     #[test]
     fn only_digests_of_voters_count() {
         let others = [2, 3, 4];
-        assert_eq!(verdict(&[(1, 9, 7), (2, 9, 6), (3, 9, 6)], &others), Verdict::Corrupt);
-        assert_eq!(verdict(&[(1, 9, 7), (2, 9, 7), (3, 9, 7)], &others), Verdict::Correct);
-        assert_eq!(verdict(&[(1, 9, 7), (2, 9, 7)], &others), Verdict::Unknown);
+        assert_eq!(verdict(&[(1, 9, 7), (2, 9, 6), (3, 9, 6)], &others), ConsistencyVerdict::Corrupt);
+        assert_eq!(verdict(&[(1, 9, 7), (2, 9, 7), (3, 9, 7)], &others), ConsistencyVerdict::Correct);
+        assert_eq!(verdict(&[(1, 9, 7), (2, 9, 7)], &others), ConsistencyVerdict::Unknown);
     }
 
     #[test]
     fn a_delayed_digest_does_not_replace_a_newer_one() {
         let digests = StateDigests::default();
         let digest = |node, index| StateDigest { node, index, digest: [1; 32] };
-        assert_eq!(digests.add(digest(2, 20), 1, &[1, 2, 3]).0, Verdict::Unknown);
+        assert_eq!(digests.add(digest(2, 20), 1, &[1, 2, 3]).0, ConsistencyVerdict::Unknown);
         digests.add(digest(2, 10), 1, &[1, 2, 3]);
-        assert_eq!(digests.add(digest(1, 20), 1, &[1, 2, 3]), (Verdict::Correct, 20));
+        assert_eq!(digests.add(digest(1, 20), 1, &[1, 2, 3]), (ConsistencyVerdict::Correct, 20));
         assert_eq!((digests.last_match(), digests.differs()), (20, false));
     }
 }

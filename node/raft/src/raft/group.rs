@@ -20,7 +20,7 @@ use tracing::Instrument as _;
 
 use super::consistency_check::StateDigests;
 use super::message::{LeaderResponse, ReadIndex};
-use super::rounds::Rounds;
+use super::rounds::ProposalBatcher;
 use super::shared_read_index::SharedReadIndex;
 use super::snapshot::IncomingSnapshot;
 use super::state_machine::{GroupShared, StateMachineStore};
@@ -34,7 +34,7 @@ const ELECTION_NOTICE: Duration = Duration::from_millis(500);
 /// A running instance of Raft. After its rows are deleted, an empty one replaces it ([`super::replica_cleanup`]).
 pub(super) struct Replica {
     pub(super) raft: Raft,
-    pub(super) rounds: Arc<Rounds>,
+    pub(super) rounds: Arc<ProposalBatcher>,
     pub(super) state_machine: StateMachineStore,
 }
 

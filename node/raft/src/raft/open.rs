@@ -27,7 +27,7 @@ use super::log_store::LogStore;
 use super::lost_entries::SenderMetrics;
 use super::network::NetworkFactory;
 use super::replica_cleanup::read_log_end;
-use super::rounds::Rounds;
+use super::rounds::ProposalBatcher;
 use super::scrub::ScrubState;
 use super::shared_read_index::SharedReadIndex;
 use super::snapshot::IncomingSnapshot;
@@ -361,7 +361,7 @@ pub(super) async fn open_replica(
     let raft = Raft::new(context.node, Arc::clone(&context.config), network, log, state_machine.clone()).await;
     let raft = raft.map_err(|e| e.to_string())?;
     drop(metrics.set(raft.metrics()));
-    Ok(Replica { rounds: Rounds::new(raft.clone(), Arc::clone(&context.commit_delay)), raft, state_machine })
+    Ok(Replica { rounds: ProposalBatcher::new(raft.clone(), Arc::clone(&context.commit_delay)), raft, state_machine })
 }
 
 async fn open_group(context: &GroupContext, id: GroupId, electable: bool) -> Result<Group, OpenError> {

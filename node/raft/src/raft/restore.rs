@@ -31,7 +31,7 @@ pub struct GroupRestore {
 }
 
 /// A restored group, to which the entries after its state are applied.
-pub struct Restored {
+pub struct RestoredGroup {
     engine: Arc<dyn Engine>,
     group: GroupId,
     machine: Machine,
@@ -54,16 +54,16 @@ impl GroupRestore {
     }
 
     /// `term`, `index` and `at`: those of the last entry that the state contains. Fails if a chunk is missing.
-    pub fn finish_state(self, term: u64, index: u64, at: Timestamp) -> Result<Restored, Fatal> {
+    pub fn finish_state(self, term: u64, index: u64, at: Timestamp) -> Result<RestoredGroup, Fatal> {
         let generation = self.writer.finish()?.install();
         let rows: Arc<dyn EngineRead> = Arc::clone(&self.engine) as _;
         let rows = StateRows::new(rows, self.group, generation);
         let (engine, group, machine, cache) = (self.engine, self.group, Machine::default(), ShardCache::default());
-        Ok(Restored { engine, group, machine, rows, cache, term, index, at })
+        Ok(RestoredGroup { engine, group, machine, rows, cache, term, index, at })
     }
 }
 
-impl Restored {
+impl RestoredGroup {
     /// A group without a backup.
     pub fn empty(engine: Arc<dyn Engine>, group: GroupId) -> Self {
         let rows: Arc<dyn EngineRead> = Arc::clone(&engine) as _;

@@ -21,23 +21,23 @@ const BUSY_PROPOSALS_MIN: usize = 4;
 /// The next round starts after this time, even if the disks or the network are slower.
 const ROUND_MAX: Duration = Duration::from_millis(20);
 
-pub(super) type Written = Result<WriteResult<TypeConfig>, Fatal<TypeConfig>>;
-type Proposal = (EncodedEntry, oneshot::Sender<Written>);
+pub(super) type ProposalResult = Result<WriteResult<TypeConfig>, Fatal<TypeConfig>>;
+type Proposal = (EncodedEntry, oneshot::Sender<ProposalResult>);
 
-pub(super) struct Rounds {
+pub(super) struct ProposalBatcher {
     raft: Raft,
     commit_delay: Arc<CommitDelay>,
     /// The proposals of the next round. `None` while no task runs the rounds.
     next: Mutex<Option<Vec<Proposal>>>,
 }
 
-impl Rounds {
+impl ProposalBatcher {
     pub(super) fn new(raft: Raft, commit_delay: Arc<CommitDelay>) -> Arc<Self> {
         Arc::new(Self { raft, commit_delay, next: Mutex::default() })
     }
 
     /// Commits and applies an entry.
-    pub(super) async fn write(self: Arc<Self>, entry: EncodedEntry) -> Written {
+    pub(super) async fn write(self: Arc<Self>, entry: EncodedEntry) -> ProposalResult {
         let in_progress = self.commit_delay.count_proposal(Proposer::of(&entry.entry.command));
         if in_progress.others >= BUSY_PROPOSALS_MIN || self.commit_delay.interval_ms().is_some() {
             return self.add(entry).await.unwrap_or(Err(Fatal::Stopped));
@@ -49,7 +49,7 @@ impl Rounds {
         }
     }
 
-    fn add(self: &Arc<Self>, entry: EncodedEntry) -> oneshot::Receiver<Written> {
+    fn add(self: &Arc<Self>, entry: EncodedEntry) -> oneshot::Receiver<ProposalResult> {
         let (answer, answered) = oneshot::channel();
         let mut next = self.lock();
         if next.is_none() {

@@ -23,12 +23,12 @@ const FRONT_ROWS: usize = 32;
 type Slot = Option<(Vec<u8>, Option<Vec<u8>>)>;
 
 /// The start of a range that was scanned. `keys` are all rows in `range`. None has a value, as in an index.
-struct Front {
+struct CachedRangeStart {
     range: Range<Vec<u8>>,
     keys: BTreeSet<Vec<u8>>,
 }
 
-impl Front {
+impl CachedRangeStart {
     /// Forgets the rows from `end` on.
     fn cut(&mut self, end: Vec<u8>) {
         self.keys.split_off(&end);
@@ -52,7 +52,7 @@ impl Front {
 
 pub(super) struct RowCache {
     slots: Mutex<Vec<Slot>>,
-    fronts: Mutex<Vec<Front>>,
+    fronts: Mutex<Vec<CachedRangeStart>>,
 }
 
 impl Default for RowCache {
@@ -110,8 +110,8 @@ impl Read for CachedRows<'_> {
         }
         let mut fronts = lock(&self.cache.fronts);
         let known = fronts.iter().position(|front| front.range.start == range.start).map(|at| fronts.remove(at));
-        let mut front =
-            known.unwrap_or_else(|| Front { range: range.start.clone()..range.start, keys: BTreeSet::new() });
+        let mut front = known
+            .unwrap_or_else(|| CachedRangeStart { range: range.start.clone()..range.start, keys: BTreeSet::new() });
         let keys = front.keys.iter().take_while(|key| **key < range.end).take(limit);
         let mut rows: Vec<Row> = keys.map(|key| (key.clone(), Vec::new())).collect();
         if rows.len() < limit && front.range.end < range.end {

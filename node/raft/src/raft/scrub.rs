@@ -63,16 +63,16 @@ impl ScrubState {
 }
 
 /// Other nodes do not start to rewrite their files until this is dropped.
-struct Turn<'a>(&'a ScrubState);
+struct ScrubPermit<'a>(&'a ScrubState);
 
-impl<'a> Turn<'a> {
+impl<'a> ScrubPermit<'a> {
     fn claim(state: &'a ScrubState) -> Self {
         state.claims_turn.store(true, Ordering::SeqCst);
         Self(state)
     }
 }
 
-impl Drop for Turn<'_> {
+impl Drop for ScrubPermit<'_> {
     fn drop(&mut self) {
         self.0.claims_turn.store(false, Ordering::SeqCst);
     }
@@ -149,9 +149,9 @@ impl RaftGroups {
     }
 
     /// A node claims the turn before it asks the others. So of two nodes at least one sees the other's claim, and steps back.
-    async fn wait_for_turn(&self) -> Turn<'_> {
+    async fn wait_for_turn(&self) -> ScrubPermit<'_> {
         loop {
-            let turn = Turn::claim(&self.scrub);
+            let turn = ScrubPermit::claim(&self.scrub);
             let other = self.other_scrubbing_node().await;
             self.scrub.progress().waits_for = other;
             if other.is_none() {

@@ -135,16 +135,16 @@ impl RaftGroups {
 
 /// The snapshot that a replica is receiving from the leader, if any.
 #[derive(Default)]
-pub(super) struct IncomingSnapshot(Mutex<Incoming>);
+pub(super) struct IncomingSnapshot(Mutex<SnapshotReceiveState>);
 
 #[derive(Default)]
-struct Incoming {
+struct SnapshotReceiveState {
     receiving: Option<(SnapshotMeta, SnapshotWriter)>,
     refused: bool,
 }
 
 impl IncomingSnapshot {
-    fn lock(&self) -> MutexGuard<'_, Incoming> {
+    fn lock(&self) -> MutexGuard<'_, SnapshotReceiveState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -201,7 +201,7 @@ impl IncomingSnapshot {
 
     /// Deletes an unfinished snapshot, and refuses new ones until [`Self::accept`].
     pub(super) fn refuse(&self) {
-        *self.lock() = Incoming { receiving: None, refused: true };
+        *self.lock() = SnapshotReceiveState { receiving: None, refused: true };
     }
 
     pub(super) fn accept(&self) {

@@ -31,10 +31,10 @@ const INSTALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The snapshot that peers are receiving from this replica, if any. All of them receive the same one.
 #[derive(Debug, Default)]
-pub(super) struct OutgoingSnapshot(Mutex<Option<Outgoing>>);
+pub(super) struct OutgoingSnapshot(Mutex<Option<SnapshotTransfer>>);
 
 #[derive(Debug)]
-struct Outgoing {
+struct SnapshotTransfer {
     meta: SnapshotMeta,
     rows: StateRows,
     started: Instant,
@@ -48,7 +48,7 @@ struct Outgoing {
     finished: BTreeSet<u64>,
 }
 
-impl Outgoing {
+impl SnapshotTransfer {
     fn is_expired(&self) -> bool {
         self.last_sent.elapsed() >= IDLE_TIMEOUT || self.started.elapsed() >= lifetime_max(self.sent_bytes)
     }
@@ -60,9 +60,9 @@ fn lifetime_max(sent_bytes: u64) -> Duration {
 }
 
 impl OutgoingSnapshot {
-    fn lock(&self) -> MutexGuard<'_, Option<Outgoing>> {
+    fn lock(&self) -> MutexGuard<'_, Option<SnapshotTransfer>> {
         let mut outgoing = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if outgoing.as_ref().is_some_and(Outgoing::is_expired) {
+        if outgoing.as_ref().is_some_and(SnapshotTransfer::is_expired) {
             *outgoing = None;
         }
         outgoing
@@ -106,7 +106,7 @@ impl OutgoingSnapshot {
     /// Keeps a snapshot, unless another one is being sent.
     fn start(&self, meta: &SnapshotMeta, rows: &StateRows) {
         let now = Instant::now();
-        self.lock().get_or_insert_with(|| Outgoing {
+        self.lock().get_or_insert_with(|| SnapshotTransfer {
             meta: meta.clone(),
             rows: rows.clone(),
             started: now,

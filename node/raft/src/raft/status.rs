@@ -15,7 +15,7 @@ use super::groups::RaftGroups;
 use super::message::{Request, Response};
 use super::transport::call_peer;
 use super::type_config::{LogId, name};
-use crate::blocker::Waiting;
+use crate::blocker::BlockedWork;
 use crate::groups::Groups as _;
 
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(1);
@@ -149,7 +149,7 @@ impl RaftGroups {
             problems.blocking.push("this node is stopping".to_owned());
         }
         for blocker in &self.authority().blockers {
-            let refuses_writes = blocker.reason.waiting() == Waiting::Writes;
+            let refuses_writes = blocker.reason.waiting() == BlockedWork::Writes;
             if refuses_writes { &mut problems.blocking } else { &mut problems.warnings }.push(blocker.to_string());
         }
         if let Some(why) = health.removed {

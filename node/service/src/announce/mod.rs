@@ -28,14 +28,14 @@ use tokio::time::timeout;
 /// Time limit of an announcement, enough for five requests in a row to a slow store. Workers wait 30 seconds for their answer.
 const ANNOUNCE_TIME: Duration = Duration::from_secs(16);
 
-pub struct Place {
+pub struct AnnouncementStore {
     pub url: String,
     pub store: Arc<dyn ObjectStore>,
     /// Whether the store is waived, so that its failure does not stop the call.
     pub is_waived: bool,
 }
 
-impl Place {
+impl AnnouncementStore {
     /// A waived store may lack create-only writes.
     fn mode(&self) -> PutMode {
         if self.is_waived { PutMode::Overwrite } else { PutMode::Create }
@@ -43,18 +43,18 @@ impl Place {
 }
 
 #[derive(Default)]
-pub struct Places {
+pub struct AnnouncementStores {
     /// The cluster's own store, which gets the new objects.
-    pub own: Option<Place>,
+    pub own: Option<AnnouncementStore>,
     /// Are read first, since they can have objects of other clusters.
-    pub searched: Vec<Place>,
+    pub searched: Vec<AnnouncementStore>,
 }
 
 /// The stores of a cluster's history, and its right to use them.
 #[async_trait]
 pub trait CallStores: Send + Sync {
     fn exist(&self) -> bool;
-    async fn places(&self) -> Result<Places, BlockReason>;
+    async fn places(&self) -> Result<AnnouncementStores, BlockReason>;
     /// After the announcement: checks that no store has lost its objects, and that the cluster has no successor.
     async fn confirm(&self) -> Result<(), BlockReason>;
     /// Puts a failure into the status. Without a URL, it is not known which store is too slow.
@@ -119,7 +119,7 @@ impl Announcer {
 
     async fn announce_one(
         &self,
-        places: &Places,
+        places: &AnnouncementStores,
         wanted: &Announcement,
         at: Timestamp,
     ) -> Result<Vec<Obstacle>, BlockReason> {
@@ -142,7 +142,7 @@ impl Announcer {
     /// Returns the calls that other clusters have listed under the same step. A cluster without relatives searches no store.
     async fn announce_in_step(
         &self,
-        places: &Places,
+        places: &AnnouncementStores,
         step: &str,
         call: &str,
         at: Timestamp,
@@ -161,7 +161,7 @@ impl Announcer {
 
     async fn ask<T>(
         &self,
-        place: &Place,
+        place: &AnnouncementStore,
         request: impl Future<Output = anyhow::Result<Vec<T>>>,
     ) -> Result<Vec<T>, BlockReason> {
         request.await.or_else(|error| {

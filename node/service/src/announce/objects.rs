@@ -20,7 +20,7 @@ struct Content {
 
 /// An object in a store. One that is damaged has no time and no cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Announced {
+pub struct AnnouncementObject {
     pub number: u32,
     pub at: Option<Timestamp>,
     pub cluster: Option<String>,
@@ -35,13 +35,13 @@ pub(super) fn folder(name: &str) -> Path {
     format!("{FOLDER}/{}/{name}", name.get(..2).unwrap_or_default()).into()
 }
 
-pub async fn find(store: &dyn ObjectStore, wanted: &Announcement) -> anyhow::Result<Vec<Announced>> {
+pub async fn find(store: &dyn ObjectStore, wanted: &Announcement) -> anyhow::Result<Vec<AnnouncementObject>> {
     let mut found = Vec::new();
     for number in wanted.number..wanted.number.saturating_add(OBJECTS_MAX) {
         let Some(bytes) = read_small(store, &path(&wanted.name, number)).await? else { return Ok(found) };
         let content = serde_json::from_slice::<Content>(&bytes).ok();
         let at = content.as_ref().and_then(|content| Timestamp::parse(&content.at));
-        found.push(Announced { number, at, cluster: content.map(|content| content.cluster) });
+        found.push(AnnouncementObject { number, at, cluster: content.map(|content| content.cluster) });
     }
     bail!("{} has more than {OBJECTS_MAX} objects", wanted.name)
 }
@@ -53,7 +53,7 @@ pub(super) async fn create(
     cluster: &str,
     at: Timestamp,
     mode: PutMode,
-) -> anyhow::Result<Vec<Announced>> {
+) -> anyhow::Result<Vec<AnnouncementObject>> {
     let content = serde_json::to_vec(&Content { cluster: cluster.to_owned(), at: at.to_string() })?;
     let path = path(&wanted.name, wanted.number);
     match promptly(store.put_opts(&path, content.into(), mode.into())).await {

@@ -6,7 +6,7 @@ use quorate_env::object_storage::OpenStore;
 use quorate_raft::blocker::BlockReason;
 use quorate_raft::groups::async_trait;
 
-use super::{Announcer, CallStores, Place, Places};
+use super::{AnnouncementStore, AnnouncementStores, Announcer, CallStores};
 
 struct OneStore {
     open_store: OpenStore,
@@ -25,10 +25,10 @@ impl CallStores for OneStore {
         true
     }
 
-    async fn places(&self) -> Result<Places, BlockReason> {
+    async fn places(&self) -> Result<AnnouncementStores, BlockReason> {
         let store = (self.open_store)(self.url.clone()).await.map_err(|_| BlockReason::StoreFails)?;
-        let place = || Place { url: self.url.clone(), store: Arc::clone(&store), is_waived: false };
-        Ok(Places { own: Some(place()), searched: vec![place()] })
+        let place = || AnnouncementStore { url: self.url.clone(), store: Arc::clone(&store), is_waived: false };
+        Ok(AnnouncementStores { own: Some(place()), searched: vec![place()] })
     }
 
     async fn confirm(&self) -> Result<(), BlockReason> {

@@ -77,7 +77,7 @@ use updates::subscriptions::Subscriptions;
 
 use crate::announce::Announcer;
 use crate::organization::Organization;
-use crate::standing::Standing;
+use crate::standing::ServiceState;
 
 /// Whether a user group may have members. Arguments: organization and group.
 pub type HasMembers = Box<dyn Fn(&str, &str) -> bool + Send + Sync>;
@@ -256,11 +256,11 @@ impl Api {
         })
     }
 
-    pub(crate) fn standing(&self) -> Result<Standing, Refusal> {
+    pub(crate) fn standing(&self) -> Result<ServiceState, Refusal> {
         if self.is_in_service.load(Ordering::Relaxed) {
-            return Ok(Standing::default().with(self.groups.authority()));
+            return Ok(ServiceState::default().with(self.groups.authority()));
         }
-        let standing = Standing::of_catalog(&*self.groups).map_err(|why| retry(&why))?;
+        let standing = ServiceState::of_catalog(&*self.groups).map_err(|why| retry(&why))?;
         self.is_in_service.store(standing.uses_stores(), Ordering::Relaxed);
         Ok(standing.with(self.groups.authority()))
     }

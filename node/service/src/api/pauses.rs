@@ -4,7 +4,7 @@ use futures_util::future::join_all;
 use quorate_proto::pauses::InstallPauses;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Code, Command, GroupId, Refusal};
-use quorate_raft::blocker::{BlockReason, Waiting};
+use quorate_raft::blocker::{BlockReason, BlockedWork};
 use quorate_statemachine::{catalog, shard};
 
 use super::Api;
@@ -48,7 +48,7 @@ impl Api {
         let counts =
             |reason: &BlockReason| !has_better_peer || matches!(reason, BlockReason::Held | BlockReason::Replaced);
         let reason = standing.blockers().map(|blocker| blocker.reason).filter(counts).min()?;
-        (reason.waiting() > Waiting::Nothing).then_some(reason)
+        (reason.waiting() > BlockedWork::Nothing).then_some(reason)
     }
 
     /// Returns the reason why the cluster is blocked, if it stops steps of this process.
@@ -56,9 +56,9 @@ impl Api {
         let Some(reason) = self.block_reason() else { return Ok(None) };
         let tools = self.bindings(org, process).await?.rules.controls.tools;
         let is_concerned = match reason.waiting() {
-            Waiting::Nothing => false,
-            Waiting::AnnouncedCalls => tools.steps.values().flatten().any(|(_, rule)| rule.effect.announce),
-            Waiting::Effects | Waiting::Writes => true,
+            BlockedWork::Nothing => false,
+            BlockedWork::AnnouncedCalls => tools.steps.values().flatten().any(|(_, rule)| rule.effect.announce),
+            BlockedWork::Effects | BlockedWork::Writes => true,
         };
         Ok(is_concerned.then_some(reason))
     }

@@ -52,7 +52,7 @@ impl UsageLimits {
 
 /// What an organization uses in all shards.
 #[derive(Clone, Copy)]
-struct Count {
+struct UsageCount {
     at: Instant,
     used: Usage,
     /// Whether no call was running on this node that may be counted twice.
@@ -62,7 +62,7 @@ struct Count {
     share: Usage,
 }
 
-impl Count {
+impl UsageCount {
     fn new((counted, running): (Usage, Usage), limits: UsageLimits, shards: u16) -> Self {
         let used = counted.plus(running);
         let share = |max: Option<u64>, used: u64| {
@@ -83,24 +83,24 @@ impl Count {
 
 /// What a node knows about one organization.
 #[derive(Default)]
-struct Known {
+struct OrganizationUsage {
     /// The latest count. Only one call counts at a time, and the others wait for its result.
-    count: tokio::sync::Mutex<Option<Count>>,
+    count: tokio::sync::Mutex<Option<UsageCount>>,
     /// What the running calls of this node add. The shards may not have counted it yet.
     running: Mutex<Usage>,
 }
 
-impl Known {
+impl OrganizationUsage {
     fn running(&self) -> MutexGuard<'_, Usage> {
         self.running.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 #[derive(Default)]
-pub(crate) struct UsageCounts(Mutex<BTreeMap<String, Arc<Known>>>);
+pub(crate) struct UsageCounts(Mutex<BTreeMap<String, Arc<OrganizationUsage>>>);
 
 impl UsageCounts {
-    fn of(&self, org: &str) -> Arc<Known> {
+    fn of(&self, org: &str) -> Arc<OrganizationUsage> {
         let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if counts.len() >= COUNTS_MAX {
             counts.retain(|_, known| Arc::strong_count(known) > 1);
@@ -112,7 +112,7 @@ impl UsageCounts {
 /// The capacity for a new run or file. Hold it until the call has ended: until then, other calls count what it adds.
 pub(crate) struct Admission {
     pub(crate) capacity: Capacity,
-    added: Option<(Arc<Known>, Usage)>,
+    added: Option<(Arc<OrganizationUsage>, Usage)>,
 }
 
 impl Admission {
@@ -143,7 +143,7 @@ impl Api {
             // Read this first: a call that ends now must not be missing in both.
             let running = *known.running();
             let counted = self.count_usage(org, COUNT_TIMEOUT).await.0;
-            Count::new((counted, running), limits, self.groups.shards().total)
+            UsageCount::new((counted, running), limits, self.groups.shards().total)
         };
         if let Some(reached) = limits.reached(count.used, added) {
             *last = Some(count);
@@ -215,8 +215,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn nodes_share_what_is_left() {
         let limits = UsageLimits { open_runs: Some(10), stored_bytes: None };
-        let count = |counted, running| Count::new((runs(counted), runs(running)), limits, 3);
-        let is_enough = |count: Count, open_runs| count.is_enough(limits, runs(open_runs));
+        let count = |counted, running| UsageCount::new((runs(counted), runs(running)), limits, 3);
+        let is_enough = |count: UsageCount, open_runs| count.is_enough(limits, runs(open_runs));
         assert!(is_enough(count(1, 0), 3) && !is_enough(count(1, 0), 4), "a third of 9");
         assert!(is_enough(count(9, 0), 1), "one is left");
         assert!(is_enough(count(10, 0), 1), "the limit is reached");

@@ -10,7 +10,7 @@ const CONTENT: &str = "Written by Quorate to test this store. You can delete thi
 
 /// The ways in which an object store can fail the contract test, in the order of the test.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Violation {
+pub enum ContractViolation {
     #[error("cannot write: {0}")]
     Write(String),
     #[error(
@@ -25,7 +25,7 @@ pub enum Violation {
     Delete(Path, String),
 }
 
-impl Violation {
+impl ContractViolation {
     /// What it causes in the store of the backup. Announcements need no list and no deletion, so only the backup reports those.
     pub fn reason(&self) -> Option<BlockReason> {
         match self {
@@ -46,19 +46,19 @@ pub(super) fn probe_in(folder: &str, tester: &str) -> Path {
 }
 
 /// No other test may use `probe` at the same time. It can be left from an earlier one. Takes three requests in a row.
-pub async fn test(store: &dyn ObjectStore, probe: &Path) -> Vec<Violation> {
+pub async fn test(store: &dyn ObjectStore, probe: &Path) -> Vec<ContractViolation> {
     let written = match create(store, probe).await {
         Ok(()) | Err(Error::AlreadyExists { .. }) => Ok(()),
         Err(error) if may_lack_create_only(&error) => promptly(store.put(probe, CONTENT.into())).await.map(drop),
         Err(error) => Err(error),
     };
     if let Err(error) = written {
-        return vec![Violation::Write(error_text(error))];
+        return vec![ContractViolation::Write(error_text(error))];
     }
     let (kept, read, listed) =
         join3(refuses_to_overwrite(store, probe), read_back(store, probe), list(store, probe)).await;
     let deleted = promptly(store.delete(probe)).await;
-    let deleted = deleted.map_err(|error| Violation::Delete(probe.clone(), error_text(error)));
+    let deleted = deleted.map_err(|error| ContractViolation::Delete(probe.clone(), error_text(error)));
     [kept, read, listed, deleted].into_iter().filter_map(Result::err).collect()
 }
 
@@ -71,28 +71,28 @@ async fn create(store: &dyn ObjectStore, probe: &Path) -> Result<(), Error> {
     promptly(store.put_opts(probe, CONTENT.into(), PutMode::Create.into())).await.map(drop)
 }
 
-async fn refuses_to_overwrite(store: &dyn ObjectStore, probe: &Path) -> Result<(), Violation> {
+async fn refuses_to_overwrite(store: &dyn ObjectStore, probe: &Path) -> Result<(), ContractViolation> {
     match create(store, probe).await {
         Err(Error::AlreadyExists { .. }) => Ok(()),
-        Ok(()) => Err(Violation::CreateOnly("a create-only write has overwritten an object".to_owned())),
+        Ok(()) => Err(ContractViolation::CreateOnly("a create-only write has overwritten an object".to_owned())),
         Err(error) if may_lack_create_only(&error) => {
-            Err(Violation::CreateOnly(format!("create-only writes fail ({})", error_text(error))))
+            Err(ContractViolation::CreateOnly(format!("create-only writes fail ({})", error_text(error))))
         }
-        Err(error) => Err(Violation::Write(error_text(error))),
+        Err(error) => Err(ContractViolation::Write(error_text(error))),
     }
 }
 
-async fn read_back(store: &dyn ObjectStore, probe: &Path) -> Result<(), Violation> {
-    let found = read_small(store, probe).await.map_err(|error| Violation::Read(error_text(error)))?;
+async fn read_back(store: &dyn ObjectStore, probe: &Path) -> Result<(), ContractViolation> {
+    let found = read_small(store, probe).await.map_err(|error| ContractViolation::Read(error_text(error)))?;
     let is_equal = found.is_some_and(|found| found == CONTENT.as_bytes());
-    if is_equal { Ok(()) } else { Err(Violation::Read("it returns other bytes than it got".to_owned())) }
+    if is_equal { Ok(()) } else { Err(ContractViolation::Read("it returns other bytes than it got".to_owned())) }
 }
 
 /// Lists a prefix without objects, since a store of uploads can have millions beside the probe.
-async fn list(store: &dyn ObjectStore, probe: &Path) -> Result<(), Violation> {
+async fn list(store: &dyn ObjectStore, probe: &Path) -> Result<(), ContractViolation> {
     let prefix = Path::from(format!("{probe}.d"));
     promptly(store.list_with_delimiter(Some(&prefix)))
         .await
         .map(drop)
-        .map_err(|error| Violation::List(error_text(error)))
+        .map_err(|error| ContractViolation::List(error_text(error)))
 }

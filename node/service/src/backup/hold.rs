@@ -16,14 +16,14 @@ use quorate_statemachine::shard::restored::compare::Comparison;
 use quorate_statemachine::store::{Fatal, MemoryStore, Overlay, Read, Store as _};
 use quorate_statemachine::undone::{UndoneItem, UndoneKind, UndoneList};
 
-use super::related::Related;
+use super::related::RelatedClusters;
 
 pub(super) type States = BTreeMap<GroupId, GroupState>;
 /// Changed rows by key. `None` deletes a row.
 pub(super) type Changes = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
 
 /// A state that knows more than the restored one: the end of its backup, or that of a relative.
-struct Other<'a> {
+struct LaterState<'a> {
     catalog: &'a dyn Read,
     /// The other backup's states, without the groups of which it has nothing more.
     states: &'a States,
@@ -37,7 +37,7 @@ struct Other<'a> {
 pub(super) fn hold(
     own: &States,
     later: &States,
-    related: &Related,
+    related: &RelatedClusters,
     mut row: RestoreRow,
     source: Option<SourceRow>,
 ) -> Result<(BTreeMap<GroupId, Changes>, UndoneList), Fatal> {
@@ -51,11 +51,12 @@ pub(super) fn hold(
     for (_, shard) in later.range(GroupId::Shard(0)..) {
         adopt_rules(&mut later_catalog, shard)?;
     }
-    let mut others = vec![Other { catalog: &later_catalog, states: later, acts: Divergence::Later, diverged_at: None }];
+    let mut others =
+        vec![LaterState { catalog: &later_catalog, states: later, acts: Divergence::Later, diverged_at: None }];
     for relative in &related.relatives {
         let catalog = &relative.states[&GroupId::Catalog];
         let acts = Divergence::of_relative(&own[&GroupId::Catalog], catalog)?;
-        others.push(Other { catalog, states: &relative.states, acts, diverged_at: Some(relative.diverged_at) });
+        others.push(LaterState { catalog, states: &relative.states, acts, diverged_at: Some(relative.diverged_at) });
     }
     let other_catalogs: Vec<_> = others.iter().map(|other| other.catalog).collect();
     let other_shards: Vec<_> = others.iter().flat_map(|other| shards(other.states)).collect();
@@ -130,7 +131,7 @@ fn shards(states: &States) -> impl Iterator<Item = &dyn Read> {
     states.range(GroupId::Shard(0)..).map(|(_, state)| state as &dyn Read)
 }
 
-impl Other<'_> {
+impl LaterState<'_> {
     /// Applies its protections, and notes the doubts that it causes. Returns what the restore undoes of it.
     fn compare(
         &self,

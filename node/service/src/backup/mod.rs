@@ -30,18 +30,18 @@ use agentprocess::time::{Span, Timestamp};
 pub use hold::unknown_writes;
 pub use monitor::BackupMonitor;
 pub use new_cluster::{NewClusterGuard, is_unused};
-pub use ownership::{Consent, Stores, Takeover, owner, read_owners};
+pub use ownership::{Stores, Takeover, TakeoverConsent, owner, read_owners};
 pub use restore::RestoreOptions;
 pub use restored_node::RestoredNode;
 pub use run::Backup;
-pub use seal::{SECRET_BYTES_MIN, Seal};
+pub use seal::{BackupCipher, SECRET_BYTES_MIN};
 pub use storage::{GroupProgress, Storage, StorageError, clusters, folder};
 
 #[derive(Clone)]
 pub struct BackupOptions {
     /// A folder or an object store, such as `s3://bucket/prefix`.
     pub url: String,
-    pub seal: Arc<Seal>,
+    pub seal: Arc<BackupCipher>,
     /// How often new log entries are stored.
     pub interval: Duration,
     /// How often the whole state is stored.

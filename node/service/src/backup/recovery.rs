@@ -20,9 +20,9 @@ use quorate_statemachine::store::Fatal;
 use quorate_statemachine::undone::UndoneList;
 
 use super::hold::{Changes, States, hold};
-use super::related::Related;
+use super::related::RelatedClusters;
 use super::repair::repair;
-use super::restore::{Later, Positions, newer_groups, read_later};
+use super::restore::{BackupEnd, Positions, newer_groups, read_later};
 use super::{Storage, StorageError};
 
 /// What the data folders have.
@@ -96,8 +96,9 @@ impl Recovery<'_> {
             let storage = self.backup.as_ref().map_err(String::clone)?;
             read_later(storage, &scratch, now, &self.positions()).await.map_err(|error| error.to_string())
         };
-        let unknown = |why| Later { problems: vec![format!("the backup was not compared: {why}")], ..Later::default() };
-        let Later { states, end, problems } = later.await.unwrap_or_else(unknown);
+        let unknown =
+            |why| BackupEnd { problems: vec![format!("the backup was not compared: {why}")], ..BackupEnd::default() };
+        let BackupEnd { states, end, problems } = later.await.unwrap_or_else(unknown);
         let ancestors = vec![cluster_id(self.own)];
         let row = RestoreRow { at: now, ancestors, backup_end: end, problems, ..RestoreRow::default() };
         let mut batch = Batch::default();
@@ -139,8 +140,8 @@ async fn hold_cluster(
     }
     // After an interruption, the node has the id of the new cluster already.
     let related = match backup.zip(row.ancestors.last()).map(|(backup, old)| backup.of_cluster(old)) {
-        Some(backup) => Box::pin(Related::read(&backup, None, scratch, &own, &later, &row)).await?,
-        None => Related::without_backup(&own, &later)?,
+        Some(backup) => Box::pin(RelatedClusters::read(&backup, None, scratch, &own, &later, &row)).await?,
+        None => RelatedClusters::without_backup(&own, &later)?,
     };
     for problem in related.gaps.iter().chain(&related.problems).chain(&related.unchecked) {
         report(format!("PROBLEM: {problem}"));

@@ -17,11 +17,11 @@ use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::held::{RestoreRow, SourceRow, is_held, restore_row};
 use quorate_statemachine::catalog::restore::{adopt_rules, total_shards};
 use quorate_statemachine::catalog::{read, stores};
-use quorate_statemachine::shard::restored::announcements::{self, CallObjects, ForeignObject, Found};
+use quorate_statemachine::shard::restored::announcements::{self, CallObjects, ForeignObject, FoundObjects};
 use quorate_statemachine::store::{Fatal, Overlay};
 
 use super::hold::States;
-use super::ownership::{Family, FoundBackup, Search};
+use super::ownership::{BackupSearch, FoundBackup, RelatedBackups};
 use super::restore::Source;
 use super::{Storage, folder};
 
@@ -32,15 +32,15 @@ const CONCURRENT_LOOKUPS: usize = 32;
 const FAILED_LOOKUPS_MAX: usize = 32;
 
 #[derive(Default)]
-pub(super) struct Related {
+pub(super) struct RelatedClusters {
     pub(super) history: History,
-    pub(super) relatives: Vec<Relative>,
+    pub(super) relatives: Vec<RelatedCluster>,
     /// The source's own backup in another store, if that has later writes. It is also one of the relatives.
     pub(super) later_backup: Option<FoundBackup>,
     /// Every write that was answered before this time is in that backup.
     pub(super) later_end: Option<Timestamp>,
     /// The announcements of the actions that open runs can still make.
-    pub(super) announced: BTreeMap<GroupId, BTreeMap<RunId, Found>>,
+    pub(super) announced: BTreeMap<GroupId, BTreeMap<RunId, FoundObjects>>,
     /// The backups of relatives that exist, and cannot be read completely.
     pub(super) gaps: Vec<String>,
     pub(super) problems: Vec<String>,
@@ -49,7 +49,7 @@ pub(super) struct Related {
 }
 
 /// The end of a relative's backup.
-pub(super) struct Relative {
+pub(super) struct RelatedCluster {
     pub(super) cluster: String,
     /// The states of the relative's groups, including the catalog.
     pub(super) states: States,
@@ -57,7 +57,7 @@ pub(super) struct Relative {
     pub(super) diverged_at: Timestamp,
 }
 
-impl Related {
+impl RelatedClusters {
     /// Returns only what the catalog remembers, for a cluster without a backup.
     pub(super) fn without_backup(own: &States, later: &States) -> Result<Self, Fatal> {
         Ok(Self { history: stores::history(latest_catalog(own, later))?, ..Self::default() })
@@ -74,14 +74,14 @@ impl Related {
         row: &RestoreRow,
     ) -> Result<Self, Fatal> {
         let catalog = latest_catalog(own, later);
-        let search = Search {
+        let search = BackupSearch {
             history: stores::history(catalog)?,
             restored_at: restore_row(catalog)?.map(|row| row.at),
             is_held: is_held(catalog)?,
             backup_url,
             now: row.at,
         };
-        let family = Family::find(source, &search).await;
+        let family = RelatedBackups::find(source, &search).await;
         let mut related = Self {
             history: family.history.clone(),
             later_backup: family.later_backup.clone(),
@@ -137,7 +137,7 @@ impl Related {
         Ok(())
     }
 
-    async fn find_announcements(&mut self, family: &Family, own: &States) -> Result<(), Fatal> {
+    async fn find_announcements(&mut self, family: &RelatedBackups, own: &States) -> Result<(), Fatal> {
         let mut wanted = Vec::new();
         for (_, shard) in own.range(GroupId::Shard(0)..) {
             wanted.extend(announcements::wanted(shard)?);
@@ -181,8 +181,8 @@ fn unknown(cluster: &str, why: &str) -> String {
 }
 
 /// An action that nobody has announced takes one look-up.
-async fn look_up(family: &Family, objects: CallObjects) -> anyhow::Result<Found> {
-    let mut found = Found::new();
+async fn look_up(family: &RelatedBackups, objects: CallObjects) -> anyhow::Result<FoundObjects> {
+    let mut found = FoundObjects::new();
     for wanted in std::iter::once(objects.own).chain(objects.values) {
         if let Some(last) = family.announcement(&wanted).await? {
             let announcement = Announcement { name: wanted.name.clone(), number: last.number };
@@ -201,7 +201,7 @@ struct Reader<'a> {
     places: Range<u16>,
     /// The clusters of the history. Another one is related if it descends from one of them.
     known: &'a BTreeSet<String>,
-    related: &'a mut Related,
+    related: &'a mut RelatedClusters,
 }
 
 impl Reader<'_> {
@@ -219,7 +219,7 @@ impl Reader<'_> {
     }
 
     /// Fails only without the catalog. Returns `None` for an unrelated cluster.
-    async fn read(&mut self, storage: &Storage) -> anyhow::Result<Option<Relative>> {
+    async fn read(&mut self, storage: &Storage) -> anyhow::Result<Option<RelatedCluster>> {
         let source = Source::latest(storage, self.scratch, self.now).await?;
         let cluster = storage.cluster().to_owned();
         let found = source.restore_group_as(GroupId::Catalog, self.next_place()?, &mut Vec::new()).await?;
@@ -254,7 +254,7 @@ impl Reader<'_> {
         }
         catalog.write(rules.into_writes().0)?;
         self.related.gaps.extend(gaps.iter().map(|why| unknown(&cluster, why)));
-        Ok(Some(Relative { cluster, states, diverged_at: end }))
+        Ok(Some(RelatedCluster { cluster, states, diverged_at: end }))
     }
 
     /// An interrupted recovery can have left rows there.

@@ -8,7 +8,7 @@ use futures_util::{StreamExt as _, stream};
 use quorate_env::engine::{Batch, Engine, flush};
 use quorate_proto::{FeatureLevels, GroupId, RunId};
 use quorate_raft::groups::{Unavailable, run_blocking};
-use quorate_raft::raft::{GroupRestore, OpenError, Restored, StoreInfo, force_single_voter};
+use quorate_raft::raft::{GroupRestore, OpenError, RestoredGroup, StoreInfo, force_single_voter};
 use quorate_statemachine::catalog::held::RestoreRow;
 use quorate_statemachine::catalog::restore::{adopt_rules, forget_nodes, missing_rules, total_shards};
 use quorate_statemachine::shard::install_rules;
@@ -19,7 +19,7 @@ use quorate_statemachine::undone::UndoneList;
 use super::hold::{States, hold};
 use super::is_in_future;
 use super::log::continuous;
-use super::related::Related;
+use super::related::RelatedClusters;
 use super::repair::repair;
 use super::seal::SealError;
 use super::storage::{Base, GroupProgress, Segment, Storage, StorageError, folder};
@@ -149,7 +149,7 @@ pub(super) async fn restore(
             shards.push(rows);
         } else {
             gaps.push(format!("{} has no backup, and begins empty", folder(group)));
-            shards.push(Restored::empty(Arc::clone(engine), group));
+            shards.push(RestoredGroup::empty(Arc::clone(engine), group));
         }
     }
     gaps.extend(groups.iter().filter_map(|group| group.gap.clone()));
@@ -162,7 +162,7 @@ pub(super) async fn restore(
         Some(_) => {
             read_later(storage, scratch, now, &own.iter().map(|(group, own)| (*group, own.last())).collect()).await?
         }
-        None => Later::default(),
+        None => BackupEnd::default(),
     };
     let backup_end = later.end.map_or(through, |end| end.max(through));
     problems.extend(later.problems.iter().cloned());
@@ -179,7 +179,7 @@ pub(super) async fn restore(
     let own: States = own.into_iter().map(|(group, own)| (group, own.rows())).collect();
     let initial_shards = base.initial_shards;
     let related =
-        Box::pin(Related::read(storage, options.backup_url.clone(), scratch, &own, &later.states, &row)).await;
+        Box::pin(RelatedClusters::read(storage, options.backup_url.clone(), scratch, &own, &later.states, &row)).await;
     let related = related.map_err(group_error(GroupId::Catalog))?;
     problems.extend_from_slice(&related.problems);
     let gaps_of_relatives = related.gaps.clone();
@@ -210,7 +210,7 @@ pub(super) async fn restore(
 
 /// The end of the backup, for the groups of which it has more than a node.
 #[derive(Default)]
-pub(super) struct Later {
+pub(super) struct BackupEnd {
     pub(super) states: States,
     /// Every write that was answered before this time is in the backup.
     pub(super) end: Option<Timestamp>,
@@ -239,10 +239,10 @@ pub(super) async fn read_later(
     scratch: &Arc<dyn Engine>,
     now: Timestamp,
     own: &Positions,
-) -> Result<Later, RestoreError> {
+) -> Result<BackupEnd, RestoreError> {
     let source = Source::latest(storage, scratch, now).await?;
     let mut ends: Vec<_> = storage.credible_progress(now).await?.iter().map(|group| group.through).collect();
-    let mut later = Later::default();
+    let mut later = BackupEnd::default();
     for group in newer_groups(storage, own).await?.into_keys() {
         let why = match source.restore_group(group, &mut Vec::new()).await {
             Ok(Some((restored, _, report))) => {
@@ -270,7 +270,7 @@ fn group_error(group: GroupId) -> impl Fn(Fatal) -> RestoreError {
 }
 
 /// Makes the groups consistent with each other, and with their new node. Returns the runs that this cancels.
-fn finish(catalog: Restored, shards: Vec<Restored>, initial: u16) -> Result<Vec<RunId>, Fatal> {
+fn finish(catalog: RestoredGroup, shards: Vec<RestoredGroup>, initial: u16) -> Result<Vec<RunId>, Fatal> {
     let find = |group| match group {
         GroupId::Catalog => &catalog,
         GroupId::Shard(shard) => &shards[usize::from(shard)],
@@ -280,7 +280,7 @@ fn finish(catalog: Restored, shards: Vec<Restored>, initial: u16) -> Result<Vec<
         |group| Ok(find(group).rows()),
         |all| all.into_iter().try_for_each(|(group, changes)| find(group).write(changes)),
     )?;
-    let (rows, states) = (catalog.rows(), shards.iter().map(Restored::rows).collect::<Vec<_>>());
+    let (rows, states) = (catalog.rows(), shards.iter().map(RestoredGroup::rows).collect::<Vec<_>>());
     let mut overlay = Overlay::new(&rows);
     forget_nodes(&mut overlay, NODE)?;
     for shard in &shards {
@@ -296,7 +296,7 @@ fn finish(catalog: Restored, shards: Vec<Restored>, initial: u16) -> Result<Vec<
     }
     catalog.write(overlay.into_writes().0)?;
     catalog.finish()?;
-    shards.into_iter().try_for_each(Restored::finish)?;
+    shards.into_iter().try_for_each(RestoredGroup::finish)?;
     Ok(cancelled)
 }
 
@@ -343,7 +343,7 @@ impl<'a> Source<'a> {
         &self,
         group: GroupId,
         problems: &mut Vec<String>,
-    ) -> Result<Option<(Restored, Base, GroupReport)>, RestoreError> {
+    ) -> Result<Option<(RestoredGroup, Base, GroupReport)>, RestoreError> {
         self.restore_group_as(group, group, problems).await
     }
 
@@ -353,7 +353,7 @@ impl<'a> Source<'a> {
         group: GroupId,
         place: GroupId,
         problems: &mut Vec<String>,
-    ) -> Result<Option<(Restored, Base, GroupReport)>, RestoreError> {
+    ) -> Result<Option<(RestoredGroup, Base, GroupReport)>, RestoreError> {
         let Some(base) = choose_base(self.storage, group, self.until, problems).await? else { return Ok(None) };
         let state = self.read_base(group, place, &base).await?;
         let mut times = vec![base.at];
@@ -387,7 +387,7 @@ impl<'a> Source<'a> {
         Ok(Some((restored, base, report)))
     }
 
-    async fn read_base(&self, group: GroupId, place: GroupId, base: &Base) -> Result<Restored, RestoreError> {
+    async fn read_base(&self, group: GroupId, place: GroupId, base: &Base) -> Result<RestoredGroup, RestoreError> {
         let mut state = GroupRestore::new(Arc::clone(self.engine), place);
         let parts = stream::iter(0..base.parts).map(|part| self.storage.read_base_part(group, base, part));
         let mut parts = parts.buffered(READ_AHEAD);
@@ -404,9 +404,9 @@ impl<'a> Source<'a> {
         &self,
         group: GroupId,
         base: &Base,
-        mut restored: Restored,
+        mut restored: RestoredGroup,
         times: &mut Vec<Timestamp>,
-    ) -> Result<(Restored, LogEnd), RestoreError> {
+    ) -> Result<(RestoredGroup, LogEnd), RestoreError> {
         let (segments, _) = continuous(base.index, &self.storage.segments(group, base.index).await?);
         let read = async |segment: Segment| (segment.first, self.storage.read_log(group, segment).await);
         let (mut entries, until) = (stream::iter(segments).map(read).buffered(READ_AHEAD), self.until);
@@ -445,7 +445,7 @@ impl<'a> Source<'a> {
     async fn known_through(
         &self,
         group: GroupId,
-        restored: &Restored,
+        restored: &RestoredGroup,
     ) -> Result<(Timestamp, Option<String>), RestoreError> {
         let (index, at) = (restored.index(), restored.at());
         let recorded = self.progress.iter().find(|progress| progress.group == folder(group));

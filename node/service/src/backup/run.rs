@@ -17,8 +17,8 @@ use super::base::{Retry, oldest_needed, write_base};
 use super::log::StoredGroup;
 use super::storage::{Base, NodeProgress, Storage, folder};
 use super::{BackupError, BackupMonitor, BackupOptions, GroupProgress};
-use crate::runner::{Job, Next, Scope};
-use crate::standing::Standing;
+use crate::runner::{Job, JobScope, NextRound};
+use crate::standing::ServiceState;
 
 /// Number of groups whose logs are stored at the same time. Each needs memory for one file.
 const CONCURRENT_GROUPS: usize = 4;
@@ -78,17 +78,17 @@ pub struct BackupJob {
 
 impl Job for BackupJob {
     const NAME: &'static str = "backup";
-    const SCOPE: Scope = Scope::Node;
+    const SCOPE: JobScope = JobScope::Node;
     const INTERVAL: Duration = Duration::from_secs(1);
 
     fn round_limit(&self) -> Duration {
         crate::runner::LONG_ROUND_LIMIT
     }
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         // The store of a copy is that of its original.
-        if Standing::read(&*self.backup.groups)?.copy.is_some() {
-            return Ok(Next::Later);
+        if ServiceState::read(&*self.backup.groups)?.copy.is_some() {
+            return Ok(NextRound::Later);
         }
         self.has_started = true;
         match self.backup.store_logs(&mut self.state).await {
@@ -96,7 +96,7 @@ impl Job for BackupJob {
             Ok(()) => {}
             Err(error) => self.backup.monitor.failed(&error.to_string()),
         }
-        self.backup.monitor.problem().map_or(Ok(Next::Later), Err)
+        self.backup.monitor.problem().map_or(Ok(NextRound::Later), Err)
     }
 
     async fn wait(&mut self, _: Option<Duration>) {

@@ -41,13 +41,13 @@ pub enum SealError {
 }
 
 /// Encrypts and decrypts the parts of a backup.
-pub struct Seal {
+pub struct BackupCipher {
     secret: Option<Vec<u8>>,
     /// Other keys of a rotation. They only open.
     others: Vec<Self>,
 }
 
-impl Seal {
+impl BackupCipher {
     /// Returns the seal for this secret. Without a secret, parts are not encrypted.
     pub fn new(secret: Option<&str>) -> Self {
         Self { secret: secret.map(|secret| secret.as_bytes().to_vec()), others: Vec::new() }
@@ -157,7 +157,7 @@ mod tests {
 
     #[test]
     fn damaged_and_exchanged_parts_are_detected() {
-        for seal in [Seal::new(None), Seal::new(Some(SECRET))] {
+        for seal in [BackupCipher::new(None), BackupCipher::new(Some(SECRET))] {
             let content = b"a canary, a canary, a canary".repeat(9);
             let sealed = seal.seal("a/1", &content).unwrap();
             assert_eq!(seal.open("a/1", &sealed).unwrap(), content);
@@ -173,12 +173,12 @@ mod tests {
 
     #[test]
     fn an_encrypted_part_needs_its_key() {
-        let (plain, encrypted) = (Seal::new(None), Seal::new(Some(SECRET)));
+        let (plain, encrypted) = (BackupCipher::new(None), BackupCipher::new(Some(SECRET)));
         let sealed = encrypted.seal("a", b"a canary").unwrap();
         assert!(!sealed.windows(6).any(|part| part == b"canary"));
         assert_ne!(encrypted.seal("a", b"a canary").unwrap(), sealed, "each part has a key of its own");
         assert_eq!(plain.open("a", &sealed), Err(SealError::NoKey("a".to_owned())));
-        let other = Seal::new(Some("another secret with 32 characters"));
+        let other = BackupCipher::new(Some("another secret with 32 characters"));
         assert_eq!(other.open("a", &sealed), Err(SealError::Damaged("a".to_owned())));
         assert_ne!(other.key_id(), encrypted.key_id());
         let unencrypted = plain.seal("a", b"forged").unwrap();

@@ -13,7 +13,7 @@ use super::{Endpoint, EvaluatorError};
 pub struct Scripted;
 
 #[derive(Clone, Copy)]
-enum Wanted {
+enum ScriptedVerdict {
     Pass,
     Fail,
     Unsure,
@@ -24,11 +24,11 @@ impl Endpoint for Scripted {
         let submission = request.json.get("submission").and_then(Value::as_object);
         let summary = submission.and_then(|work| work.get("summary")).and_then(Value::as_str).unwrap_or_default();
         let wanted = if summary.contains("[fail]") {
-            Wanted::Fail
+            ScriptedVerdict::Fail
         } else if summary.contains("[unsure]") {
-            Wanted::Unsure
+            ScriptedVerdict::Unsure
         } else {
-            Wanted::Pass
+            ScriptedVerdict::Pass
         };
         let answers = request.questions.iter().map(|question| answer(question, wanted)).collect();
         Box::pin(ready(Ok(Evaluated { model: "scripted".to_owned(), answers, tokens: 0 })))
@@ -36,23 +36,23 @@ impl Endpoint for Scripted {
 }
 
 /// An answer with the wanted result, if the question has one.
-fn answer(question: &Question, wanted: Wanted) -> Answer {
-    let confidence = Number::from(u64::from(!matches!(wanted, Wanted::Unsure)));
+fn answer(question: &Question, wanted: ScriptedVerdict) -> Answer {
+    let confidence = Number::from(u64::from(!matches!(wanted, ScriptedVerdict::Unsure)));
     match &question.kind {
         QuestionKind::YesNo { fail, .. } => Answer::YesNo(match wanted {
-            Wanted::Pass => Number::from(1),
-            Wanted::Fail => Number::from(0),
+            ScriptedVerdict::Pass => Number::from(1),
+            ScriptedVerdict::Fail => Number::from(0),
             // Unsure is from `fail` to `pass`. Without `fail`, the answer fails.
-            Wanted::Unsure => fail.clone().unwrap_or_else(|| Number::from(0)),
+            ScriptedVerdict::Unsure => fail.clone().unwrap_or_else(|| Number::from(0)),
         }),
         QuestionKind::Choice { one_of, pass, unsure, .. } => {
             let fails = |name: &&String| !pass.contains(name) && !unsure.contains(name);
             let failing = one_of.iter().map(|(name, _)| name).find(fails);
-            let name = if matches!(wanted, Wanted::Fail) { failing } else { None }.or(pass.first());
+            let name = if matches!(wanted, ScriptedVerdict::Fail) { failing } else { None }.or(pass.first());
             Answer::Choice { name: name.cloned().unwrap_or_default(), confidence }
         }
         QuestionKind::Rubric { levels, .. } => {
-            let level = if matches!(wanted, Wanted::Fail) { 0 } else { levels.len().saturating_sub(1) };
+            let level = if matches!(wanted, ScriptedVerdict::Fail) { 0 } else { levels.len().saturating_sub(1) };
             Answer::Rubric { level, confidence }
         }
     }

@@ -16,13 +16,13 @@ use quorate_statemachine::catalog::deputies::deputy_at;
 use quorate_statemachine::catalog::names::alias;
 use quorate_statemachine::catalog::read::people;
 use quorate_statemachine::shard::Definitions;
-use quorate_statemachine::shard::people::four_eyes::Excluded;
+use quorate_statemachine::shard::people::four_eyes::ExcludedPeople;
 use quorate_statemachine::shard::people::review::{OpenApproval, Sweep};
 use quorate_statemachine::store::Fatal;
 
 use crate::api::people::notices::MEMBER_FOR;
 use crate::organization::Organization;
-use crate::runner::{Job, Next, Scope};
+use crate::runner::{Job, JobScope, NextRound};
 
 const RUNS_PER_ROUND: usize = 250;
 /// The number of rounds for which the members of groups are cached.
@@ -45,11 +45,11 @@ pub struct Approvals<'a> {
 
 impl Job for Approvals<'_> {
     const NAME: &'static str = "approvals";
-    const SCOPE: Scope = Scope::LedShards;
+    const SCOPE: JobScope = JobScope::LedShards;
     const LEVEL: u32 = FeatureLevels::BINDINGS;
     const INTERVAL: Duration = Duration::from_secs(2);
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         let reviews = {
             let catalog = self.groups.local_state(GroupId::Catalog).map_err(|e| e.0)?;
             let state = self.groups.local_state(self.shard).map_err(|e| e.0)?;
@@ -58,7 +58,7 @@ impl Job for Approvals<'_> {
         if !reviews.is_empty() {
             self.groups.change(self.shard, Command::Shard(ShardCommand::ReviewApprovals(reviews))).await?;
         }
-        Ok(Next::Later)
+        Ok(NextRound::Later)
     }
 }
 
@@ -82,7 +82,7 @@ impl Reviewer {
         now: Timestamp,
     ) -> Result<Vec<ApprovalReview>, Fatal> {
         let auditors = &auditors::all(catalog)?;
-        let mut known = Known { catalog, organizations, auditors, now, members: &mut self.members };
+        let mut known = MemberLookup { catalog, organizations, auditors, now, members: &mut self.members };
         let approvals = self.sweep.advance(shard, &self.definitions, &known.only_auditors()?, RUNS_PER_ROUND)?;
         self.rounds += 1;
         if !self.rounds.is_multiple_of(CACHED_ROUNDS) && known.changes(&approvals)?.is_empty() {
@@ -94,7 +94,7 @@ impl Reviewer {
     }
 }
 
-struct Known<'a> {
+struct MemberLookup<'a> {
     catalog: &'a GroupState,
     organizations: &'a Organizations,
     auditors: &'a Auditors,
@@ -102,7 +102,7 @@ struct Known<'a> {
     members: &'a mut BTreeMap<String, Members>,
 }
 
-impl Known<'_> {
+impl MemberLookup<'_> {
     fn changes(&mut self, approvals: &[OpenApproval]) -> Result<Vec<ApprovalReview>, Fatal> {
         let mut reviews = Vec::new();
         for OpenApproval { org, item, assigned, marks, excluded, excluded_deputies } in approvals {
@@ -124,7 +124,7 @@ impl Known<'_> {
     }
 
     /// A group is excluded if it has known members, and each of them is.
-    fn is_excluded(&mut self, org: &str, who: &Assigned, excluded: &Excluded) -> Result<bool, Fatal> {
+    fn is_excluded(&mut self, org: &str, who: &Assigned, excluded: &ExcludedPeople) -> Result<bool, Fatal> {
         let auditors = self.auditors.get(org);
         if excluded.is_empty() && auditors.is_none() {
             return Ok(false);

@@ -15,7 +15,7 @@ use quorate_statemachine::catalog::names::alias;
 use quorate_statemachine::shard::has_items;
 use quorate_statemachine::store::Fatal;
 
-use crate::runner::{Job, Next, Scope};
+use crate::runner::{Job, JobScope, NextRound};
 
 /// How many commands an absent person gets in one round, so that other people need not wait.
 const COMMANDS_MAX: usize = 10;
@@ -28,11 +28,11 @@ pub struct Deputies<'a> {
 
 impl Job for Deputies<'_> {
     const NAME: &'static str = "deputies";
-    const SCOPE: Scope = Scope::LedShards;
+    const SCOPE: JobScope = JobScope::LedShards;
     const LEVEL: u32 = FeatureLevels::REPAIRS;
     const INTERVAL: Duration = Duration::from_secs(2);
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         let Self { groups, clock, shard } = *self;
         // Usually there is nothing to do. An outdated state only delays the work until a later round.
         let local = |group| groups.local_state(group).map_err(|e| e.0);
@@ -40,7 +40,7 @@ impl Job for Deputies<'_> {
         if !due.map_err(|e| e.0)?.is_empty() {
             hand_over(groups, shard, clock.now()).await?;
         }
-        Ok(Next::Later)
+        Ok(NextRound::Later)
     }
 }
 

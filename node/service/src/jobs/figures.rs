@@ -14,7 +14,7 @@ use quorate_statemachine::shard::{Definitions, figures, usage};
 
 use crate::api::runs::counting::count;
 use crate::organization::Organization;
-use crate::runner::{Job, Next, Scope};
+use crate::runner::{Job, JobScope, NextRound};
 
 /// The pause between two batches, so that old runs take only a part of a node's time.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -47,11 +47,11 @@ impl Figures<'_> {
 
 impl Job for Figures<'_> {
     const NAME: &'static str = "figures";
-    const SCOPE: Scope = Scope::LedShards;
+    const SCOPE: JobScope = JobScope::LedShards;
     const LEVEL: u32 = FeatureLevels::FIGURES;
     const INTERVAL: Duration = Duration::from_secs(5);
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         // An outdated state does no harm: the shard refuses its batches.
         let state = self.groups.local_state(self.shard).map_err(|e| e.0)?;
         if self.groups.feature_level() >= FeatureLevels::TRUST {
@@ -62,6 +62,6 @@ impl Job for Figures<'_> {
         if has_more {
             tokio::time::sleep(PAUSE).await;
         }
-        Ok(Next::now_if(has_more))
+        Ok(NextRound::now_if(has_more))
     }
 }

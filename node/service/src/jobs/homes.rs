@@ -27,7 +27,7 @@ use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::catalog::restore::total_shards;
 
 use crate::api::Api;
-use crate::runner::{Job, Next, Scope};
+use crate::runner::{Job, JobScope, NextRound};
 
 const INTERVAL: Duration = Duration::from_millis(300);
 const UNREADABLE: &str = "cannot read the replica of the catalog";
@@ -51,12 +51,12 @@ pub struct FollowHomes<'a>(pub &'a Api);
 
 impl Job for FollowHomes<'_> {
     const NAME: &'static str = "routing";
-    const SCOPE: Scope = Scope::Node;
+    const SCOPE: JobScope = JobScope::Node;
     const INTERVAL: Duration = INTERVAL;
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         self.0.learn_homes(read(&**self.0.groups()).ok_or(UNREADABLE)?.0);
-        Ok(Next::Later)
+        Ok(NextRound::Later)
     }
 }
 
@@ -67,14 +67,14 @@ pub struct MoveHomes<'a> {
 
 impl Job for MoveHomes<'_> {
     const NAME: &'static str = "homes";
-    const SCOPE: Scope = Scope::LedCatalog;
+    const SCOPE: JobScope = JobScope::LedCatalog;
     const INTERVAL: Duration = INTERVAL;
 
     fn round_limit(&self) -> Duration {
         crate::runner::LONG_ROUND_LIMIT
     }
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         let (row, pending) = read(self.groups).ok_or(UNREADABLE)?;
         let has_announced = std::mem::replace(&mut self.has_announced, true);
         match pending {
@@ -83,7 +83,7 @@ impl Job for MoveHomes<'_> {
             None if !has_announced => announce(self.groups, row).await?,
             None => {}
         }
-        Ok(Next::Later)
+        Ok(NextRound::Later)
     }
 }
 

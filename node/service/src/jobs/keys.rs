@@ -6,7 +6,7 @@ use quorate_proto::GroupId;
 use quorate_raft::raft::RaftGroups;
 
 use crate::api::Api;
-use crate::runner::{Job, Next, Scope};
+use crate::runner::{Job, JobScope, NextRound};
 
 /// Tells the tools about changes of the signing keys.
 pub struct FollowKeyRing<'a> {
@@ -18,17 +18,17 @@ pub struct FollowKeyRing<'a> {
 
 impl Job for FollowKeyRing<'_> {
     const NAME: &'static str = "signing_keys";
-    const SCOPE: Scope = Scope::Node;
+    const SCOPE: JobScope = JobScope::Node;
     const INTERVAL: Duration = Duration::from_millis(300);
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         let applied = self.groups.all_stats().first().map(|catalog| catalog.applied);
         if applied != self.read_at {
             let catalog = self.groups.local_state(GroupId::Catalog).map_err(|e| e.0)?;
             self.api.update_keys(&catalog).map_err(|error| error.to_string())?;
             self.read_at = applied;
         }
-        Ok(Next::Later)
+        Ok(NextRound::Later)
     }
 }
 
@@ -36,10 +36,10 @@ pub struct RecordKeyUse<'a>(pub &'a Api);
 
 impl Job for RecordKeyUse<'_> {
     const NAME: &'static str = "agent_keys";
-    const SCOPE: Scope = Scope::Node;
+    const SCOPE: JobScope = JobScope::Node;
     const INTERVAL: Duration = Duration::from_secs(5);
 
-    async fn round(&mut self) -> Result<Next, String> {
-        self.0.record_key_use().await.map(|()| Next::Later)
+    async fn round(&mut self) -> Result<NextRound, String> {
+        self.0.record_key_use().await.map(|()| NextRound::Later)
     }
 }

@@ -14,7 +14,7 @@ use quorate_statemachine::shard::limits::{counters, late, recount};
 
 use crate::api::Api;
 use crate::api::runs::recount::Recount;
-use crate::runner::{Job, Next, Scope};
+use crate::runner::{Job, JobScope, NextRound};
 
 const RESERVATIONS_PER_ROUND: usize = 256;
 
@@ -27,11 +27,11 @@ pub struct ResolveReservations<'a> {
 
 impl Job for ResolveReservations<'_> {
     const NAME: &'static str = "limits";
-    const SCOPE: Scope = Scope::LedShards;
+    const SCOPE: JobScope = JobScope::LedShards;
     const LEVEL: u32 = FeatureLevels::LIMITS;
     const INTERVAL: Duration = Duration::from_secs(2);
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         let state = self.api.groups().local_state(self.shard).map_err(|e| e.0)?;
         let pending = counters::pending(&state, self.after.as_ref(), RESERVATIONS_PER_ROUND).map_err(|e| e.0)?;
         let needs_sweep = counters::needs_sweep(&state, self.api.clock().now()).map_err(|e| e.0)?;
@@ -61,7 +61,7 @@ impl Job for ResolveReservations<'_> {
         }
         answers.into_iter().try_for_each(|answer| answer.map(drop))?;
         counted.map_err(|refusal| refusal.message)?;
-        Ok(Next::now_if(recounted? || self.after.is_some()))
+        Ok(NextRound::now_if(recounted? || self.after.is_some()))
     }
 }
 

@@ -9,16 +9,16 @@ use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::RaftGroups;
 use tokio::time::sleep;
 
-use crate::runner::{Job, Next, Scope};
+use crate::runner::{Job, JobScope, NextRound};
 
 impl Job for ControlLoop {
     const NAME: &'static str = "control";
-    const SCOPE: Scope = Scope::Node;
+    const SCOPE: JobScope = JobScope::Node;
     const INTERVAL: Duration = LOOP_INTERVAL;
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         self.iterate().await;
-        Ok(Next::Later)
+        Ok(NextRound::Later)
     }
 }
 
@@ -38,17 +38,17 @@ impl<'a> CheckConsistency<'a> {
 
 impl Job for CheckConsistency<'_> {
     const NAME: &'static str = "consistency";
-    const SCOPE: Scope = Scope::Node;
+    const SCOPE: JobScope = JobScope::Node;
     const INTERVAL: Duration = Duration::from_millis(1);
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         if let Some(group) = self.due.pop_front() {
             self.groups.check_consistency(group).await;
         }
         if self.due.is_empty() {
             self.due = std::iter::once(GroupId::Catalog).chain(self.groups.shards().groups()).collect();
         }
-        Ok(Next::Later)
+        Ok(NextRound::Later)
     }
 
     /// A round must not sleep. After a long pause of its machine, it would count as hanging.
@@ -61,12 +61,12 @@ pub struct SendDigests<'a>(pub &'a RaftGroups);
 
 impl Job for SendDigests<'_> {
     const NAME: &'static str = "digests";
-    const SCOPE: Scope = Scope::Node;
+    const SCOPE: JobScope = JobScope::Node;
     const INTERVAL: Duration = Duration::from_millis(200);
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         self.0.send_due_digests().await;
-        Ok(Next::Later)
+        Ok(NextRound::Later)
     }
 }
 
@@ -78,15 +78,15 @@ pub struct RenewCatalogLease<'a> {
 
 impl Job for RenewCatalogLease<'_> {
     const NAME: &'static str = "lease";
-    const SCOPE: Scope = Scope::Node;
+    const SCOPE: JobScope = JobScope::Node;
     const INTERVAL: Duration = Duration::from_secs(1);
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         if std::mem::take(&mut self.is_due) {
             // Without a lease, a start asks the leader itself, and reports the error.
             drop(self.groups.renew_catalog_lease().await);
         }
-        Ok(Next::Later)
+        Ok(NextRound::Later)
     }
 
     async fn wait(&mut self, _: Option<Duration>) {
@@ -102,7 +102,7 @@ pub struct Scrub<'a> {
 
 impl Job for Scrub<'_> {
     const NAME: &'static str = "scrub";
-    const SCOPE: Scope = Scope::Node;
+    const SCOPE: JobScope = JobScope::Node;
     const INTERVAL: Duration = Duration::from_secs(1);
 
     fn round_limit(&self) -> Duration {
@@ -110,8 +110,8 @@ impl Job for Scrub<'_> {
         Duration::from_hours(24)
     }
 
-    async fn round(&mut self) -> Result<Next, String> {
-        self.groups.scrub(self.interval).await.map(|()| Next::Later)
+    async fn round(&mut self) -> Result<NextRound, String> {
+        self.groups.scrub(self.interval).await.map(|()| NextRound::Later)
     }
 
     async fn wait(&mut self, _: Option<Duration>) {

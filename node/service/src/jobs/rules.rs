@@ -14,7 +14,7 @@ use quorate_statemachine::catalog::{bindings, pauses};
 use quorate_statemachine::shard::rules;
 use quorate_statemachine::store::Fatal;
 
-use crate::runner::{Job, Next, Scope};
+use crate::runner::{Job, JobScope, NextRound};
 
 pub struct RepairRules<'a> {
     pub groups: &'a dyn Groups,
@@ -25,11 +25,11 @@ pub struct RepairRules<'a> {
 
 impl Job for RepairRules<'_> {
     const NAME: &'static str = "rules";
-    const SCOPE: Scope = Scope::LedShards;
+    const SCOPE: JobScope = JobScope::LedShards;
     const LEVEL: u32 = FeatureLevels::BINDINGS;
     const INTERVAL: Duration = Duration::from_secs(2);
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         let (changes, has_pause_work) = {
             let catalog = self.groups.local_state(GroupId::Catalog).map_err(|e| e.0)?;
             let state = self.groups.local_state(self.shard).map_err(|e| e.0)?;
@@ -37,11 +37,11 @@ impl Job for RepairRules<'_> {
             (Some(bindings::changes(&catalog).map_err(|e| e.0)?), !due.is_empty())
         };
         if changes == self.compared && !has_pause_work {
-            return Ok(Next::Later);
+            return Ok(NextRound::Later);
         }
         let has_proposed = repair(self.groups, self.shard).await.map_err(|e| e.0)?;
         self.compared = changes;
-        Ok(if has_pause_work && has_proposed { Next::Now } else { Next::Later })
+        Ok(if has_pause_work && has_proposed { NextRound::Now } else { NextRound::Later })
     }
 }
 

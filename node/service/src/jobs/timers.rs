@@ -12,7 +12,7 @@ use quorate_proto::{Command, GroupId, Reply};
 use quorate_raft::groups::{Groups, Unavailable};
 use quorate_raft::raft::RaftGroups;
 
-use crate::runner::{Job, Next, Scope};
+use crate::runner::{Job, JobScope, NextRound};
 
 /// Maximum time between two checks, in case the system clock is set forward.
 const SLEEP_MAX: Duration = Duration::from_secs(10);
@@ -35,17 +35,17 @@ impl<'a> Timers<'a> {
 // A follower has no first timer. It is woken when it becomes the leader, which is faster than the runner would notice.
 impl Job for Timers<'_> {
     const NAME: &'static str = "timers";
-    const SCOPE: Scope = Scope::AllShards;
+    const SCOPE: JobScope = JobScope::AllShards;
     const INTERVAL: Duration = Duration::from_secs(1);
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         self.next = self.groups.first_timer(self.shard).map_err(|e| e.0)?;
         if self.next.is_none_or(|next| next > self.clock.now()) {
-            return Ok(Next::Later);
+            return Ok(NextRound::Later);
         }
         // One tick fires a limited number of timers.
         self.groups.propose(self.shard, TICK).await.map_err(|e| e.0)?.map_err(|refusal| refusal.message)?;
-        Ok(Next::Now)
+        Ok(NextRound::Now)
     }
 
     async fn wait(&mut self, retry_in: Option<Duration>) {

@@ -20,8 +20,8 @@ use quorate_statemachine::store::Fatal;
 
 use super::sender::{POLL_INTERVAL, Queue, READ_ROWS_MAX, Sender};
 use crate::api::Api;
-use crate::runner::{Job, Next, Scope};
-use crate::standing::{Standing, is_copy};
+use crate::runner::{Job, JobScope, NextRound};
+use crate::standing::{ServiceState, is_copy};
 
 /// The most waiting messages of one webhook in one shard. Beyond that, the oldest are dropped.
 pub const WAITING_MAX: usize = 10_000;
@@ -29,7 +29,7 @@ pub const WAITING_MAX: usize = 10_000;
 const RETRY: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_hours(1));
 
 /// A sender, and the result of its last poll.
-type Polled<'a> = (Sender<'a, Messages<'a>>, Result<bool, String>);
+type PolledSender<'a> = (Sender<'a, Messages<'a>>, Result<bool, String>);
 
 pub struct Webhooks<'a> {
     api: &'a Api,
@@ -37,8 +37,8 @@ pub struct Webhooks<'a> {
     shard: GroupId,
     waiting_max: usize,
     /// The sender of each webhook. An entry is `None` while its sender is running.
-    senders: BTreeMap<WebhookId, Option<Polled<'a>>>,
-    running: FuturesUnordered<BoxFuture<'a, Polled<'a>>>,
+    senders: BTreeMap<WebhookId, Option<PolledSender<'a>>>,
+    running: FuturesUnordered<BoxFuture<'a, PolledSender<'a>>>,
 }
 
 impl<'a> Webhooks<'a> {
@@ -49,16 +49,16 @@ impl<'a> Webhooks<'a> {
 
 impl Job for Webhooks<'_> {
     const NAME: &'static str = "webhooks";
-    const SCOPE: Scope = Scope::LedShards;
+    const SCOPE: JobScope = JobScope::LedShards;
     const WAITS_FOR_RELEASE: bool = true;
     const LEVEL: u32 = FeatureLevels::BINDINGS;
     const INTERVAL: Duration = POLL_INTERVAL;
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         let Self { api, receivers, shard, waiting_max, .. } = *self;
         let waiting = queue::with_messages(&api.groups().local_state(shard).map_err(|e| e.0)?).map_err(|e| e.0)?;
         self.senders.retain(|webhook, idle| idle.is_none() || waiting.binary_search(webhook).is_ok());
-        let mut result = Ok(Next::Later);
+        let mut result = Ok(NextRound::Later);
         for webhook in waiting {
             let idle = self.senders.entry(webhook.clone()).or_insert_with(|| {
                 let counters = WebhookQueue::default();
@@ -110,7 +110,7 @@ impl Queue for Messages<'_> {
         let counters = queue::counters(state, &self.webhook)?.unwrap_or_default();
         let mut rules = rules::get(state, org, process)?;
         let secrets = rules.controls.outbound.remove(name).unwrap_or_default();
-        let standing = Standing::read(&**self.api.groups()).map_err(Fatal)?;
+        let standing = ServiceState::read(&**self.api.groups()).map_err(Fatal)?;
         let target = rules.outbound.remove(name).filter(|target| standing.may_send(&target.url));
         let target = target.map(|target| (target, secrets));
         let has_changed = target != self.target || counters.retries != self.counters.retries;

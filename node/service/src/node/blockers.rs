@@ -5,26 +5,26 @@ use quorate_raft::blocker::Blocker;
 use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::RaftGroups;
 
-use crate::standing::Standing;
+use crate::standing::ServiceState;
 
 /// One reason in one store. It has the error of the first node.
-pub(super) struct Blocked {
+pub(super) struct BlockedNodes {
     pub(super) blocker: Blocker,
     pub(super) nodes: Vec<u64>,
 }
 
 /// The most serious come first. Below feature level 6, only this node is asked.
-pub(super) async fn of_cluster(groups: &RaftGroups) -> Vec<Blocked> {
+pub(super) async fn of_cluster(groups: &RaftGroups) -> Vec<BlockedNodes> {
     let mut authorities = groups.authorities_of_peers().await;
     authorities.insert(groups.node(), (*groups.authority()).clone());
-    let of_catalog = Standing::of_catalog(groups).unwrap_or_default();
-    let mut all: Vec<Blocked> = Vec::new();
+    let of_catalog = ServiceState::of_catalog(groups).unwrap_or_default();
+    let mut all: Vec<BlockedNodes> = Vec::new();
     for (node, authority) in authorities {
         for blocker in of_catalog.clone().with(authority.into()).blockers() {
             let is_same = |known: &Blocker| known.reason == blocker.reason && known.store == blocker.store;
             match all.iter_mut().find(|known| is_same(&known.blocker)) {
                 Some(known) => known.nodes.push(node),
-                None => all.push(Blocked { blocker: blocker.clone(), nodes: vec![node] }),
+                None => all.push(BlockedNodes { blocker: blocker.clone(), nodes: vec![node] }),
             }
         }
     }
@@ -32,7 +32,7 @@ pub(super) async fn of_cluster(groups: &RaftGroups) -> Vec<Blocked> {
     all
 }
 
-impl Blocked {
+impl BlockedNodes {
     pub(super) fn text(&self) -> String {
         format!("on the nodes {:?}, {}", self.nodes, self.blocker)
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_cluster::cluster::placement::NodeSet;
-use quorate_cluster::cluster::survey::Survey;
+use quorate_cluster::cluster::survey::ClusterSurvey;
 use quorate_model::admin::{Gate, GateQuery};
 use quorate_proto::Code;
 use quorate_raft::raft::RaftGroups;
@@ -59,7 +59,7 @@ async fn check_cluster(
             format!("Node {} was removed, so it knows nothing about the cluster. Ask another node.", groups.node());
         return Err(OperationError::new(Code::Conflict, message));
     }
-    let survey = match Survey::collect(groups).await {
+    let survey = match ClusterSurvey::collect(groups).await {
         Ok(survey) if survey.topology.nodes.is_empty() => return Ok(vec!["the cluster is still starting".to_owned()]),
         Ok(survey) => survey,
         Err(unavailable) => return Ok(vec![unavailable.0]),
@@ -69,7 +69,7 @@ async fn check_cluster(
         let message = format!("There is no node {node}. See quorate cluster status.");
         return Err(OperationError::new(Code::NotFound, message));
     }
-    let rule = move |survey: &Survey| {
+    let rule = move |survey: &ClusterSurvey| {
         let mut why = stopped.as_ref().map(|stopped| survey.why_unstoppable(stopped)).unwrap_or_default();
         if stopped.is_none() || nodes.is_some() {
             why.extend(survey.why_unsettled(nodes));

@@ -18,7 +18,7 @@ use crate::jobs::{
 use crate::runner::{Runner, shard_number};
 
 /// What the jobs need.
-pub(super) struct Shared {
+pub(super) struct JobDependencies {
     pub(super) control: Control,
     pub(super) retention: retention::Retention,
     pub(super) notices: notices::Context,
@@ -35,7 +35,7 @@ pub(super) struct Shared {
 }
 
 /// Starts each job in a task of its own. The tasks end after `stop`.
-pub(super) fn start(shared: Shared, runner: &Runner, stop: &CancellationToken) -> Vec<AbortOnDropHandle<()>> {
+pub(super) fn start(shared: JobDependencies, runner: &Runner, stop: &CancellationToken) -> Vec<AbortOnDropHandle<()>> {
     let shared = Arc::new(shared);
     // A line creates a job for a group. With `if let`, the node may not have that job.
     macro_rules! jobs {
@@ -64,7 +64,7 @@ pub(super) fn start(shared: Shared, runner: &Runner, stop: &CancellationToken) -
         |_| keys::FollowKeyRing { api, groups, read_at: None },
         |_| keys::RecordKeyUse(api),
         |_| schedules::Schedules::new(api, &node.schedule_metrics),
-        |_| retention::Watch::new(Arc::clone(&node.control.groups), Arc::clone(api.clock()), node.retention.rules.clone(), node.retention.metrics.clone()),
+        |_| retention::RetentionWatch::new(Arc::clone(&node.control.groups), Arc::clone(api.clock()), node.retention.rules.clone(), node.retention.metrics.clone()),
         |_| waves::WidenWaves(api),
         |_| changes::EndSubscriptions(api),
         |shard| changes::FollowChanges { api, shard: shard_number(shard), after: None },

@@ -165,7 +165,7 @@ impl Node {
             adds_shards: options.shards.is_none(),
         };
         let (watch, owned) = (comparison.clone(), Arc::clone(&stores));
-        let shared = jobs::Shared {
+        let shared = jobs::JobDependencies {
             control,
             retention: Retention {
                 api: Arc::clone(&api),
@@ -240,7 +240,7 @@ impl Node {
     }
 }
 
-fn register_metrics(metrics: &dyn MetricsRegistry, shared: &jobs::Shared, runner: &Runner) {
+fn register_metrics(metrics: &dyn MetricsRegistry, shared: &jobs::JobDependencies, runner: &Runner) {
     let (groups, clock) = (|| Arc::clone(&shared.control.groups), || Arc::clone(&shared.control.clock));
     let limits = shared.retention.api.usage_limits().clone();
     metrics

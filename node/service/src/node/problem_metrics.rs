@@ -13,9 +13,9 @@ use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::RaftGroups;
 
 use super::metrics::{encode_metric, saturate};
-use crate::jobs::retention::Agreement;
+use crate::jobs::retention::RetentionAgreement;
 use crate::jobs::settings::SettingsWatch;
-use crate::standing::Standing;
+use crate::standing::ServiceState;
 
 pub(super) struct ProblemMetrics {
     pub(super) groups: Arc<RaftGroups>,
@@ -31,7 +31,7 @@ impl fmt::Debug for ProblemMetrics {
 
 impl Collector for ProblemMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
-        let standing = Standing::of_catalog(&*self.groups).unwrap_or_default().with(self.groups.authority());
+        let standing = ServiceState::of_catalog(&*self.groups).unwrap_or_default().with(self.groups.authority());
         let has = |reason| i64::from(standing.blockers().any(|blocker| blocker.reason == reason));
         let reasons = BlockReason::ALL.map(|reason| (reason.name().to_owned(), has(reason)));
         encode_gauges(&mut encoder, "blocked", "Why this node may not act on other systems", "reason", reasons)?;
@@ -41,7 +41,8 @@ impl Collector for ProblemMetrics {
         let is_overdue = i64::from(self.groups.scrub_problem().is_some());
         encode_metric(&mut encoder, "scrub_overdue", help, None, &ConstGauge::new(is_overdue))?;
         let catalog = self.groups.local_state(GroupId::Catalog).ok();
-        let rules_differ = catalog.is_some_and(|catalog| Agreement::read(&catalog).is_ok_and(|rules| rules.differs()));
+        let rules_differ =
+            catalog.is_some_and(|catalog| RetentionAgreement::read(&catalog).is_ok_and(|rules| rules.differs()));
         let unequal =
             self.settings.as_ref().map_or(0, |settings| settings.problems().len()) + usize::from(rules_differ);
         let help = "Settings and stores that this node does not share with all others, as /readyz explains";

@@ -55,7 +55,7 @@ impl Node {
     /// Until then, the node must continue to run.
     pub async fn leave(&self) -> Result<(), String> {
         let Some(cluster) = &self.cluster else { return Err("it is a single node".to_owned()) };
-        let mut progress = Progress::default();
+        let mut progress = ReasonLogger::default();
         loop {
             match remove_this_node(&self.groups).await {
                 Ok(()) => break,
@@ -78,7 +78,7 @@ impl Node {
     pub async fn wait_until_unneeded(&self) {
         let Some(cluster) = &self.cluster else { return std::future::pending().await };
         self.groups.announce_rejoin();
-        let mut progress = Progress::default();
+        let mut progress = ReasonLogger::default();
         loop {
             if self.groups.is_refused() {
                 let reason = match cluster.member.ask_if_unneeded().await {
@@ -126,9 +126,9 @@ pub fn prepare_to_rejoin(volume: &dyn Volume) -> anyhow::Result<()> {
 
 /// Logs each new reason once.
 #[derive(Default)]
-struct Progress(String);
+struct ReasonLogger(String);
 
-impl Progress {
+impl ReasonLogger {
     async fn wait(&mut self, what: &str, reason: String) {
         if self.0 != reason {
             tracing::info!(%reason, "{what}");

@@ -20,7 +20,7 @@ use quorate_proto::{GroupId, Release};
 use quorate_raft::groups::{Groups as _, Unavailable};
 use quorate_raft::raft::{NodeDetails, NodeStats, Problems, RaftGroups, ReplicaStats};
 
-use super::blockers::{self, Blocked};
+use super::blockers::{self, BlockedNodes};
 use super::metrics::group_name;
 use super::problems::problems;
 use super::readiness::after_elections;
@@ -43,7 +43,7 @@ pub(super) fn cluster(
         Box::pin(async move {
             let status = ask_all_nodes(Arc::clone(&groups), peers, build, upgrade_after, behind_max);
             let (mut status, blocked) = join(status, blockers::of_cluster(&groups)).await;
-            status.blockers = blocked.into_iter().map(Blocked::into_status).collect();
+            status.blockers = blocked.into_iter().map(BlockedNodes::into_status).collect();
             status.request_id_move = crate::jobs::homes::status(&*groups);
             status.copy = crate::standing::is_copy(&*groups);
             status.problems.extend(retention::problems(&groups, &clock));

@@ -19,10 +19,10 @@ use tokio::time::sleep;
 
 use super::*;
 use crate::api::Settings;
-use crate::backup::{Backup, BackupMonitor, BackupOptions, Seal};
+use crate::backup::{Backup, BackupCipher, BackupMonitor, BackupOptions};
 use crate::jobs::retention::Rules;
 use crate::runner::panics::JOBS;
-use crate::runner::{Job, Next, Scope};
+use crate::runner::{Job, JobScope, NextRound};
 
 struct Nobody;
 
@@ -39,7 +39,7 @@ impl WebhookSender for Nobody {
 }
 
 /// A node with one shard and all optional jobs.
-async fn shared(folder: &Folder) -> jobs::Shared {
+async fn shared(folder: &Folder) -> jobs::JobDependencies {
     let clock = Arc::new(Clock::system());
     let groups =
         RaftGroups::start(raft::Options::alone(Some(1), Arc::clone(&clock), Arc::new(Memory::new()))).await.unwrap();
@@ -48,7 +48,7 @@ async fn shared(folder: &Folder) -> jobs::Shared {
     let url = format!("file://{}/backup", folder.path().display());
     let options = BackupOptions {
         url: url.clone(),
-        seal: Arc::new(Seal::new(None)),
+        seal: Arc::new(BackupCipher::new(None)),
         interval: hour,
         base_every: hour,
         keep: hour,
@@ -74,7 +74,7 @@ async fn shared(folder: &Folder) -> jobs::Shared {
         "c".to_owned(),
         None,
     );
-    jobs::Shared {
+    jobs::JobDependencies {
         retention: Retention {
             api,
             node: 1,
@@ -176,10 +176,10 @@ impl Groups for Stage {
 
 impl Job for Arc<Stage> {
     const NAME: &'static str = "stage";
-    const SCOPE: Scope = Scope::LedShards;
+    const SCOPE: JobScope = JobScope::LedShards;
     const INTERVAL: Duration = Duration::from_secs(1);
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         self.rounds.fetch_add(1, Ordering::Relaxed);
         if self.panics.load(Ordering::Relaxed) {
             std::panic::resume_unwind(Box::new("always"));
@@ -187,7 +187,7 @@ impl Job for Arc<Stage> {
         if self.hangs.load(Ordering::Relaxed) {
             std::future::pending::<()>().await;
         }
-        if self.fails.load(Ordering::Relaxed) { Err("no".to_owned()) } else { Ok(Next::Later) }
+        if self.fails.load(Ordering::Relaxed) { Err("no".to_owned()) } else { Ok(NextRound::Later) }
     }
 }
 

@@ -6,7 +6,7 @@ use agentprocess::time::Timestamp;
 use quorate_model::admin::ActionLimits;
 use quorate_model::bindings::limit_usage;
 use quorate_model::view::instruction::in_utc;
-use quorate_model::view::shown::{AnyFormat, Titled};
+use quorate_model::view::shown::{AnyFormat, FormatWithTitles};
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::tools::ToolRules;
 use quorate_proto::{Code, FeatureLevels};
@@ -60,7 +60,7 @@ impl Operations {
             complete = Recount { api: &self.api, org, process }.is_running().await.is_ok_and(|is_running| !is_running);
         }
         let restored_at = restored_at.filter(|at| is_in_period(&controls.tools, *at, now));
-        let items = limit_usage(&controls.tools, &counted, &Titled(format, &controls.titles));
+        let items = limit_usage(&controls.tools, &counted, &FormatWithTitles(format, &controls.titles));
         Ok(ActionLimits { items, complete, restored_at: restored_at.map(|at| at.to_string()) })
     }
 }

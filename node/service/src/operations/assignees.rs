@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::{FieldType, is_valid_person, same_person};
 use jiff::tz::TimeZone;
 use quorate_model::admin::AssignedTo;
-use quorate_model::input::{self, Declared};
+use quorate_model::input::{self, FieldSpec};
 use quorate_proto::{Assigned, Caller};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::names::{by_id, id_of};
@@ -71,7 +71,7 @@ pub(super) fn person(
     let of_row = |id: &str, row: &PersonRow| {
         row.address.clone().map_or_else(|| Assigned::Identity(id.to_owned()), Assigned::Person)
     };
-    let read = input::read(&Declared::of(FieldType::Person), typed, &TimeZone::UTC).ok();
+    let read = input::read(&FieldSpec::of(FieldType::Person), typed, &TimeZone::UTC).ok();
     let Some(address) = read.as_ref().and_then(|read| read.as_str()).filter(|it| it.len() <= NAME_BYTES_MAX) else {
         let issue =
             || invalid(format!("{field}: must be an e-mail address, or the identity id of a person who has signed in"));

@@ -21,7 +21,7 @@ use sha2::{Digest as _, Sha256};
 use tokio::time::timeout;
 
 use super::drafts::{difference, latest_version, no_draft, to_strings};
-use super::protection::Plan;
+use super::protection::CheckedChange;
 use super::{OperationError, Operations, Owner, Publisher, Viewer};
 
 /// Rules can name the steps of this many versions.
@@ -201,8 +201,8 @@ impl Operations {
         process: &str,
         proposal: &str,
         applied: &mut Applied,
-    ) -> Result<Plan, OperationError> {
-        let plan = Plan::confirm(catalog, caller, process, proposal)?;
+    ) -> Result<CheckedChange, OperationError> {
+        let plan = CheckedChange::confirm(catalog, caller, process, proposal)?;
         let latest = latest_version(catalog, &caller.org, process)?.map_or(0, |latest| latest.number);
         applied.created = plan.publishes();
         applied.version = Some(latest + u32::from(applied.created)).filter(|version| *version > 0);
@@ -219,7 +219,7 @@ impl Operations {
         caller: &Caller,
         draft: &ImportDraft,
         file: &BindingsFile,
-    ) -> Result<Plan, OperationError> {
+    ) -> Result<CheckedChange, OperationError> {
         let change = Change {
             process: draft.process.name.clone(),
             source: None,
@@ -236,7 +236,7 @@ impl Operations {
         caller: &Caller,
         change: &Change,
         applied: &mut Applied,
-    ) -> Result<Plan, OperationError> {
+    ) -> Result<CheckedChange, OperationError> {
         let (org, name) = (&caller.org, change.process.as_str());
         let mut present = PresentBindings::read(catalog, org, name)?;
         if change.query.revision.as_ref().is_some_and(|seen| seen.trim_matches('"') != present.revision()) {
@@ -306,7 +306,7 @@ impl Operations {
             bindings: wanted.bindings,
             changes: applied.changes.clone(),
         };
-        let plan = Plan::new(catalog, caller, set)?;
+        let plan = CheckedChange::new(catalog, caller, set)?;
         if plan.needs_controls(&process) {
             self.api.check_level(FeatureLevels::CONTROLS)?;
         }

@@ -18,13 +18,13 @@ use super::{OperationError, Operations};
 use crate::jobs::notices::WEAKER_RULES;
 
 /// A checked change of bindings, or a new version, or both.
-pub(super) struct Plan {
+pub(super) struct CheckedChange {
     pub(super) set: SetBindings,
     pub(super) before: BindingsFile,
     pub(super) weaker: Vec<String>,
 }
 
-impl Plan {
+impl CheckedChange {
     /// Refuses what needs a higher feature level, and a machine that would weaken a process with controls.
     pub(super) fn new(catalog: &GroupState, caller: &Caller, set: SetBindings) -> Result<Self, OperationError> {
         let PresentBindings { file: before, latest, number, .. } =
@@ -111,7 +111,7 @@ impl Operations {
         &self,
         caller: &Caller,
         id: ChangeId,
-        plan: Plan,
+        plan: CheckedChange,
     ) -> Result<CatalogReply, OperationError> {
         let proposal = plan.proposal();
         // First, so that no crash or lost connection hides a change.
@@ -143,7 +143,12 @@ impl Operations {
     }
 
     /// The owners before the change. Without any, the operators.
-    async fn tell_owners(&self, caller: &Caller, plan: &Plan, is_protected: bool) -> Result<(), OperationError> {
+    async fn tell_owners(
+        &self,
+        caller: &Caller,
+        plan: &CheckedChange,
+        is_protected: bool,
+    ) -> Result<(), OperationError> {
         let Receivers { groups, people } = Receivers::owners(&plan.before.bindings.rules.access);
         let mut details = Object::new();
         details.set("by", caller.person.as_deref().unwrap_or(&caller.id)).set("protected", is_protected);

@@ -14,7 +14,7 @@ use quorate_statemachine::store::Fatal;
 use super::bindings::{PresentBindings, Target, open_older_versions, refuse_machine};
 use super::draft_bindings::{joint_hash, refuse_unseen_bindings};
 use super::drafts::no_draft;
-use super::protection::Plan;
+use super::protection::CheckedChange;
 use super::versions::unapproved_writes_of;
 use super::{OperationError, Operations, Owner, Publisher};
 use crate::api::people::notices::groups_with_members;
@@ -43,7 +43,7 @@ impl Operations {
             let command = checked.await?;
             if let CatalogCommand::SetBindings(set) = command {
                 changes.clone_from(&set.changes);
-                self.carry_out(caller, id, Plan::new(&catalog, caller, *set)?).await?
+                self.carry_out(caller, id, CheckedChange::new(&catalog, caller, *set)?).await?
             } else {
                 self.change_catalog(caller, id, command).await?
             }

@@ -33,7 +33,7 @@ const CONCURRENCY: usize = 32;
 const TIME_LIMIT: Duration = Duration::from_secs(45);
 
 /// An open work item before the change.
-struct Found {
+struct OpenWorkItem {
     id: WorkItemId,
     process: String,
     version: u32,
@@ -51,14 +51,14 @@ struct Found {
 /// An item of the request.
 struct Entry {
     name: String,
-    found: Option<Found>,
+    found: Option<OpenWorkItem>,
     result: Result<(), Refusal>,
     /// Whether the item still needs its write.
     is_due: bool,
 }
 
 /// What all items of a request have in common.
-struct Bulk<'a> {
+struct BulkReassignment<'a> {
     operations: &'a Operations,
     caller: &'a Caller,
     /// The caller's processes, unless the caller is an operator.
@@ -97,7 +97,7 @@ impl Operations {
         let owned = if caller.operator { BTreeSet::new() } else { self.api.owned_processes(caller).await? };
         let alias = alias(&self.catalog().await?, &caller.org, &to)?;
         let name = (!matches!(to, Assigned::Group(_))).then(|| to.name().to_owned());
-        let bulk = Bulk {
+        let bulk = BulkReassignment {
             names: name.into_iter().chain(alias).collect(),
             operations: self,
             owned,
@@ -128,7 +128,7 @@ impl Operations {
     }
 }
 
-impl Bulk<'_> {
+impl BulkReassignment<'_> {
     /// Says what would happen to an item. The shard decides again when it applies the change.
     async fn plan(&self, name: String) -> Entry {
         let found = self.in_time(self.find(&name)).await;
@@ -193,7 +193,7 @@ impl Bulk<'_> {
         Ok((count > 0).then(|| format!("{member}{name} can then approve their own request. Such approvals: {count}.")))
     }
 
-    async fn find(&self, name: &str) -> Result<Found, Refusal> {
+    async fn find(&self, name: &str) -> Result<OpenWorkItem, Refusal> {
         let id = item_id(name)?;
         let mut run: FoundRun = typed(&self.operations.api.find_run(self.caller, id.run).await?)?;
         let step =
@@ -206,7 +206,7 @@ impl Bulk<'_> {
         let needs_second_person = can_release_calls
             && share_name(&self.names, self.caller.own_names())
             && self.operations.api.bindings(&self.caller.org, &run.process).await?.rules.second_person;
-        Ok(Found {
+        Ok(OpenWorkItem {
             id,
             process: run.process,
             version: run.version,

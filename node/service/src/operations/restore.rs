@@ -12,7 +12,7 @@ use quorate_statemachine::catalog::held;
 use quorate_statemachine::undone::{Repeat, UndoneItem};
 
 use super::{OperationError, Operations, ServerOperator};
-use crate::backup::{Consent, Takeover};
+use crate::backup::{Takeover, TakeoverConsent};
 
 const SKIPS_MAX: usize = 500;
 const CONCURRENT_SKIPS: usize = 16;
@@ -85,7 +85,7 @@ impl Operations {
     /// Releases a held cluster although the old one has run after the restore, or a store of its history is gone.
     pub async fn take_over(&self, caller: &ServerOperator, id: ChangeId) -> Result<DeletionStatus, OperationError> {
         let later = self.later_backup().await?;
-        if !self.take_over_stores(caller, Consent::DataLoss).await? {
+        if !self.take_over_stores(caller, TakeoverConsent::DataLoss).await? {
             return Err(released_already());
         }
         self.api.note(caller, "", "data_loss_accepted", Vec::from_iter(later)).await?;
@@ -99,7 +99,7 @@ impl Operations {
         id: ChangeId,
         ReleaseRequest { replaces }: ReleaseRequest,
     ) -> Result<DeletionStatus, OperationError> {
-        if !self.take_over_stores(caller, Consent::Replaces(replaces)).await? {
+        if !self.take_over_stores(caller, TakeoverConsent::Replaces(replaces)).await? {
             return Err(released_already());
         }
         self.end_pause(caller, id, true).await
@@ -119,7 +119,7 @@ impl Operations {
     pub(super) async fn take_over_stores(
         &self,
         caller: &ServerOperator,
-        consent: Consent,
+        consent: TakeoverConsent,
     ) -> Result<bool, OperationError> {
         let catalog = self.catalog().await?;
         let row = held::restore_row(&catalog)?.filter(|row| row.copy.is_none());

@@ -11,8 +11,8 @@ use quorate_statemachine::catalog::held;
 
 use super::runs::check_reason;
 use super::{Auditor, OperationError, Operations, ServerOperator};
-use crate::backup::Consent;
-use crate::jobs::retention::{Agreement, Rules, explain};
+use crate::backup::TakeoverConsent;
+use crate::jobs::retention::{RetentionAgreement, Rules, explain};
 
 const PAUSED: &str = "Deletion is paused on this server. Its operators can say why, and resume it.";
 
@@ -23,13 +23,13 @@ impl Operations {
         if self.api.check_deletion_level().is_err() {
             return Ok(times(&self.retention, &caller.org));
         }
-        Ok(times(&Agreement::read(&self.catalog().await?)?.rules, &caller.org))
+        Ok(times(&RetentionAgreement::read(&self.catalog().await?)?.rules, &caller.org))
     }
 
     /// Shows the rules that all nodes have agreed on, whether deletion is paused, and how many runs the rules delete now.
     pub async fn preview_retention(&self, caller: &Auditor) -> Result<RetentionPreview, OperationError> {
         let (catalog, now) = (self.catalog().await?, self.api.clock().now());
-        let agreement = Agreement::read(&catalog)?;
+        let agreement = RetentionAgreement::read(&catalog)?;
         let (mut own, mut elsewhere) = (BTreeMap::new(), 0);
         for ExpiredRuns { org, process, runs, has_more } in self.api.expired_runs(agreement.rules.clone(), now).await? {
             if org == caller.org {
@@ -73,7 +73,7 @@ impl Operations {
         caller: &ServerOperator,
         id: ChangeId,
     ) -> Result<DeletionStatus, OperationError> {
-        let is_held = self.take_over_stores(caller, Consent::None).await?;
+        let is_held = self.take_over_stores(caller, TakeoverConsent::None).await?;
         self.end_pause(caller, id, is_held).await
     }
 

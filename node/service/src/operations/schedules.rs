@@ -2,7 +2,7 @@
 
 use agentprocess::time::Timestamp;
 use quorate_model::admin::{ScheduleHistoryItem, ScheduleList, ScheduleStatus, ScheduleTime, ScheduledRun};
-use quorate_model::schedule::{COUNTED_MAX, Times, check, inputs_at};
+use quorate_model::schedule::{COUNTED_MAX, CronSchedule, check, inputs_at};
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::schedules::{ScheduleCommand, ScheduleId, TimeOutcome};
 use quorate_proto::{Code, FeatureLevels};
@@ -13,7 +13,7 @@ use quorate_statemachine::catalog::schedules::{self, ScheduleEntry, ScheduleEven
 use quorate_statemachine::shard::data::hex;
 
 use super::{Inspector, OperationError, Operations, Owner};
-use crate::jobs::schedules::{Planned, bound_schedule, shard_of};
+use crate::jobs::schedules::{PlannedSchedule, bound_schedule, shard_of};
 
 pub(super) const NEXT_TIMES: usize = 3;
 const STARTED: &str = "This time has started a run. For a second one, run the schedule without a time.";
@@ -126,8 +126,8 @@ impl Operations {
             name: row.id.name.clone(),
             cron: row.cron.clone(),
             zone: row.zone.clone(),
-            description: times.as_ref().map(Times::describe).unwrap_or_default(),
-            state: Planned::new(row).state(now).name().to_owned(),
+            description: times.as_ref().map(CronSchedule::describe).unwrap_or_default(),
+            state: PlannedSchedule::new(row).state(now).name().to_owned(),
             next,
             history,
         })

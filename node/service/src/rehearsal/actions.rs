@@ -10,7 +10,7 @@ use quorate_proto::shard::{Action, Token};
 use quorate_proto::tools::{CallEntry, ToolCall, ToolRules, Try};
 
 use super::shard::{Shard, State, agent};
-use super::{Stop, invalid, turns};
+use super::{MoveError, invalid, turns};
 
 /// The gates and the rules for actions. The other rules are about real people, agents and tools.
 pub(super) fn rehearsed_rules(all: &Controls) -> Controls {
@@ -38,7 +38,7 @@ pub(super) fn describe(turn: &mut Turn, rules: &ToolRules, state: &State) {
 }
 
 /// Replaces the proposals of the claim, which it still has after a failed check.
-pub(super) fn propose(shard: &mut Shard, token: &Token, turn: &Turn, calls: &[ProposedCall]) -> Result<(), Stop> {
+pub(super) fn propose(shard: &mut Shard, token: &Token, turn: &Turn, calls: &[ProposedCall]) -> Result<(), MoveError> {
     let mut record = |entry| shard.write(agent(), Action::RecordCalls { token: token.clone(), entry: Box::new(entry) });
     record(CallEntry::Withdraw { action: None })?;
     for (index, ProposedCall { tool, arguments }) in calls.iter().enumerate() {
@@ -52,10 +52,10 @@ pub(super) fn propose(shard: &mut Shard, token: &Token, turn: &Turn, calls: &[Pr
         match record(CallEntry::BeginInTry(call, Try { number: 1, is_program: true })) {
             Ok(Reply::Proposed { .. }) => {}
             Ok(_) => return Err(issue("this call only reads, so it is no action; remove it")),
-            Err(Stop::Refused(refusal)) => {
+            Err(MoveError::Refused(refusal)) => {
                 return Err(issue(refusal.message.trim_start_matches("Do not make this call. ")));
             }
-            Err(fatal @ Stop::Fatal(_)) => return Err(fatal),
+            Err(fatal @ MoveError::Fatal(_)) => return Err(fatal),
         }
     }
     Ok(())

@@ -33,31 +33,31 @@ pub const TIME_LIMIT: Duration = Duration::from_secs(5);
 /// Whether the time of a rehearsal is over. It is asked before each move and each timer.
 pub type IsLate<'a> = &'a dyn Fn() -> bool;
 
-pub struct Rehearsed {
+pub struct RehearsalResult {
     pub report: Rehearsal,
     /// The run and its journal. `None` before the start.
     pub run: Option<(RunView, Vec<Change>)>,
 }
 
 /// Why a move was not played.
-enum Stop {
+enum MoveError {
     Refused(Refusal),
     Fatal(Fatal),
 }
 
-impl From<Refusal> for Stop {
+impl From<Refusal> for MoveError {
     fn from(refusal: Refusal) -> Self {
         Self::Refused(refusal)
     }
 }
 
-impl From<Fatal> for Stop {
+impl From<Fatal> for MoveError {
     fn from(fatal: Fatal) -> Self {
         Self::Fatal(fatal)
     }
 }
 
-fn invalid(issue: impl Into<String>) -> Stop {
+fn invalid(issue: impl Into<String>) -> MoveError {
     Refusal::new(Code::Invalid, "This move is not possible.").with_issues(vec![issue.into()]).into()
 }
 
@@ -78,7 +78,7 @@ pub fn rehearse(
     moves: &[Move],
     now: Timestamp,
     is_late: IsLate<'_>,
-) -> Result<Rehearsed, Fatal> {
+) -> Result<RehearsalResult, Fatal> {
     let rules = actions::rehearsed_rules(rules);
     let mut player = Player::new(document, &rules, now, is_late);
     let (mut history, mut refused, mut bytes) = (Vec::new(), None, 0);
@@ -93,11 +93,11 @@ pub fn rehearse(
         };
         match result {
             Ok(text) => history.push(PlayedMove { at: player.now.to_string(), text }),
-            Err(Stop::Refused(Refusal { message, issues, .. })) => {
+            Err(MoveError::Refused(Refusal { message, issues, .. })) => {
                 refused = Some(RefusedMove { number, message, issues });
                 break;
             }
-            Err(Stop::Fatal(fatal)) => return Err(fatal),
+            Err(MoveError::Fatal(fatal)) => return Err(fatal),
         }
     }
     let (now, turns) = (player.now.to_string(), player.turns());
@@ -114,5 +114,5 @@ pub fn rehearse(
         turns,
         data: ExactObject(view.and_then(|view| view.data.json.as_object().cloned()).unwrap_or_default()),
     };
-    Ok(Rehearsed { report, run })
+    Ok(RehearsalResult { report, run })
 }

@@ -12,7 +12,7 @@ use quorate_statemachine::shard::timer::timers;
 use quorate_statemachine::store::Fatal;
 
 use super::shard::{RUN, Shard, State, agent, person};
-use super::{IsLate, Stop, TIME_LIMIT, actions, invalid, turns, verdicts};
+use super::{IsLate, MoveError, TIME_LIMIT, actions, invalid, turns, verdicts};
 
 pub(super) struct Player<'a> {
     document: &'a Document,
@@ -46,7 +46,7 @@ impl<'a> Player<'a> {
     }
 
     /// Returns what happened, for people.
-    pub(super) fn play(&mut self, next: &Move) -> Result<String, Stop> {
+    pub(super) fn play(&mut self, next: &Move) -> Result<String, MoveError> {
         self.check_time()?;
         check_fields(next)?;
         let mut sentences = vec![self.execute(next)?];
@@ -61,14 +61,14 @@ impl<'a> Player<'a> {
         Ok(sentences.join(" "))
     }
 
-    fn check_time(&self) -> Result<(), Stop> {
+    fn check_time(&self) -> Result<(), MoveError> {
         if (self.is_late)() {
             return Err(invalid(format!("moves: not played within {TIME_LIMIT:?}; rehearse a shorter path")));
         }
         Ok(())
     }
 
-    fn execute(&mut self, next: &Move) -> Result<String, Stop> {
+    fn execute(&mut self, next: &Move) -> Result<String, MoveError> {
         match &self.state {
             None if next.kind == MoveKind::Start => return self.start(next),
             None => return Err(invalid("do: the first move must be start")),
@@ -102,7 +102,7 @@ impl<'a> Player<'a> {
         Ok(sentence(&turn, verb, given.as_deref()))
     }
 
-    fn start(&mut self, next: &Move) -> Result<String, Stop> {
+    fn start(&mut self, next: &Move) -> Result<String, MoveError> {
         let at = next.at.as_deref().map_or(Some(self.now), |at| Timestamp::parse(at).filter(|at| at.0 >= 0));
         self.shard.now = at.ok_or_else(|| invalid("at: expected a time since 1970, such as 2027-03-18T09:00:00Z"))?;
         self.shard.install(self.document, self.rules)?;
@@ -112,7 +112,7 @@ impl<'a> Player<'a> {
         Ok(format!("{} started the run.", turns::REQUESTER))
     }
 
-    fn send_event(&mut self, next: &Move) -> Result<String, Stop> {
+    fn send_event(&mut self, next: &Move) -> Result<String, MoveError> {
         let name = next.name.clone().ok_or_else(|| invalid("name: missing; name the event"))?;
         let action = Action::SendEvent { run: RUN, name: name.clone(), data: next.data.clone().map(|data| data.0) };
         Ok(if let Reply::EventSent { consumed_by: Some(step) } = self.shard.write(agent(), action)? {
@@ -123,7 +123,7 @@ impl<'a> Player<'a> {
     }
 
     /// Each timer on the way fires at its own time, so that the steps after it begin when they would in a run.
-    fn skip(&mut self, turn: &Turn) -> Result<String, Stop> {
+    fn skip(&mut self, turn: &Turn) -> Result<String, MoveError> {
         let until = turn.until.as_deref().and_then(Timestamp::parse).unwrap_or(self.now);
         while self.shard.now < until {
             self.check_time()?;
@@ -140,7 +140,7 @@ impl<'a> Player<'a> {
     }
 
     /// The agent still has its claim after a failed check.
-    fn claim(&mut self, step: &str) -> Result<Token, Stop> {
+    fn claim(&mut self, step: &str) -> Result<Token, MoveError> {
         let index = self.document.process.step_index(step);
         let held = self.state.as_ref().zip(index).and_then(|(state, index)| state.head.steps.get(index)?.claim.clone());
         if let Some((claim, step)) = held.zip(index.and_then(|index| u32::try_from(index).ok())) {
@@ -151,7 +151,7 @@ impl<'a> Player<'a> {
         Ok(Token { run: RUN, step: claim.step, number: claim.number, holder: claim.holder })
     }
 
-    fn submit(&mut self, turn: &Turn, item: Option<&WorkItem>, next: &Move) -> Result<String, Stop> {
+    fn submit(&mut self, turn: &Turn, item: Option<&WorkItem>, next: &Move) -> Result<String, MoveError> {
         if next.check.is_some() && turn.verdicts.is_empty() {
             return Err(invalid("check: no check applies to this work; remove it"));
         }
@@ -193,7 +193,12 @@ impl<'a> Player<'a> {
     }
 
     /// Proposes the write again with the answers of its check. The author asked for a refusal by the check, so that one is played.
-    fn evaluate(&mut self, check: &Check, mut write: Write, verdict: Option<PlayedVerdict>) -> Result<String, Stop> {
+    fn evaluate(
+        &mut self,
+        check: &Check,
+        mut write: Write,
+        verdict: Option<PlayedVerdict>,
+    ) -> Result<String, MoveError> {
         let verdict = verdict.unwrap_or(PlayedVerdict::Pass);
         let name = verdict.as_str();
         let impossible = || invalid(format!("check: with its thresholds, this check is never {name}"));
@@ -202,7 +207,7 @@ impl<'a> Player<'a> {
             Ok(_) if verdict == PlayedVerdict::Pass => "",
             Ok(_) if check.advisory => " It is advisory, so the run goes on.",
             Ok(_) => " A person decides.",
-            Err(Stop::Refused(refusal))
+            Err(MoveError::Refused(refusal))
                 if refusal.code == Code::Retry || refusal.issues.iter().any(|issue| issue.starts_with("check: ")) =>
             {
                 " The work must be submitted again."
@@ -214,7 +219,7 @@ impl<'a> Player<'a> {
 }
 
 /// Refuses a field that the move would ignore.
-fn check_fields(next: &Move) -> Result<(), Stop> {
+fn check_fields(next: &Move) -> Result<(), MoveError> {
     let kind = next.kind;
     let (is_start, is_submit, is_event) = (kind == MoveKind::Start, kind == MoveKind::Submit, kind == MoveKind::Event);
     let fields = [
@@ -240,7 +245,7 @@ fn check_fields(next: &Move) -> Result<(), Stop> {
 }
 
 /// The only turn that offers the move.
-fn choose(mut turns: Vec<Turn>, next: &Move) -> Result<Turn, Stop> {
+fn choose(mut turns: Vec<Turn>, next: &Move) -> Result<Turn, MoveError> {
     let offer = |turn: &Turn| {
         let moves: Vec<_> = turn.moves.iter().map(|kind| kind.as_str()).collect();
         format!("{} ({})", turn.step.as_deref().unwrap_or_default(), moves.join(", "))

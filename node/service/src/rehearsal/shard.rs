@@ -20,7 +20,7 @@ use quorate_statemachine::shard::{actions, audit, read};
 use quorate_statemachine::store::{Fatal, MemoryStore, Read as _};
 use quorate_views::Fields;
 
-use super::Stop;
+use super::MoveError;
 use crate::api::Settings;
 
 pub(super) const RUN: RunId = RunId(ShardedId { shard: 0, random: [0; 10] });
@@ -50,7 +50,7 @@ pub(super) struct State {
 
 impl Shard {
     /// Installs the process as version 1. Each role is bound to a group of its own name.
-    pub(super) fn install(&mut self, document: &Document, controls: &Controls) -> Result<Reply, Stop> {
+    pub(super) fn install(&mut self, document: &Document, controls: &Controls) -> Result<Reply, MoveError> {
         self.has_actions = !controls.tools.is_empty();
         if *controls != Controls::default() {
             let rules = RunRules { controls: controls.clone(), ..RunRules::default() };
@@ -73,7 +73,7 @@ impl Shard {
         })))
     }
 
-    pub(super) fn apply(&mut self, command: ShardCommand) -> Result<Reply, Stop> {
+    pub(super) fn apply(&mut self, command: ShardCommand) -> Result<Reply, MoveError> {
         let level = FeatureLevels::SUPPORTED.newest;
         let entry = Entry { level, at: self.now, origin: 1, command: Command::Shard(command) };
         Ok(self.machine.apply(&mut self.store, &entry)??)
@@ -88,11 +88,11 @@ impl Shard {
         Write { caller, request, fingerprint, context, evaluation: None, action }
     }
 
-    pub(super) fn propose(&mut self, write: Write) -> Result<Reply, Stop> {
+    pub(super) fn propose(&mut self, write: Write) -> Result<Reply, MoveError> {
         self.apply(ShardCommand::Write { id_status: AT_HOME, write: Box::new(write) })
     }
 
-    pub(super) fn write(&mut self, caller: Caller, action: Action) -> Result<Reply, Stop> {
+    pub(super) fn write(&mut self, caller: Caller, action: Action) -> Result<Reply, MoveError> {
         let write = self.new_write(caller, action);
         self.propose(write)
     }

@@ -8,7 +8,7 @@ use object_store::ObjectStore;
 use object_store::path::Path;
 use quorate_adapters::object_storage;
 use quorate_model::outcome::Outcome;
-use quorate_service::backup::contract::{self, Violation};
+use quorate_service::backup::contract::{self, ContractViolation};
 use quorate_service::backup::{clusters, read_owners};
 use reqwest::Url;
 
@@ -78,13 +78,13 @@ fn folder(url: &str) -> Option<PathBuf> {
 }
 
 impl Purpose {
-    fn forbids(self, violation: &Violation) -> bool {
+    fn forbids(self, violation: &ContractViolation) -> bool {
         match violation {
-            Violation::Write(_) => true,
+            ContractViolation::Write(_) => true,
             // A single node keeps no owner in its archive.
-            Violation::CreateOnly(_) | Violation::Read(_) => self != Self::Archive,
-            Violation::List(_) => self == Self::Backup,
-            Violation::Delete(..) => matches!(self, Self::Backup | Self::Uploads),
+            ContractViolation::CreateOnly(_) | ContractViolation::Read(_) => self != Self::Archive,
+            ContractViolation::List(_) => self == Self::Backup,
+            ContractViolation::Delete(..) => matches!(self, Self::Backup | Self::Uploads),
         }
     }
 }
@@ -97,7 +97,7 @@ async fn probe(store: &dyn ObjectStore, purpose: Purpose) -> Result<String, Stri
     let violations = contract::test(store, &path).await;
     let faults = violations.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
     if violations.iter().any(|violation| purpose.forbids(violation)) {
-        let reason = violations.iter().find_map(Violation::reason);
+        let reason = violations.iter().find_map(ContractViolation::reason);
         return Err(match reason.filter(|_| is_backup) {
             Some(reason) => format!("{faults}. {} ({})", reason.waiting().text(), reason.name()),
             None => faults,

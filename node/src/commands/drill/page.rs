@@ -3,7 +3,7 @@
 use askama::Template;
 
 use super::ledger::{EventKind, seconds};
-use super::report::{Report, Second, Verdict};
+use super::report::{Report, SecondCounts, Verdict};
 
 // The chart, in the units of its `viewBox`.
 const LEFT: u64 = 64;
@@ -100,14 +100,14 @@ impl Chart<'_> {
     /// Draws the bars: acknowledged writes, with the errors on top of them.
     fn add_bars(&mut self) {
         let step = self.report.per_second.len().div_ceil(BARS_MAX).max(1);
-        let average = |part: &[Second]| Second {
+        let average = |part: &[SecondCounts]| SecondCounts {
             acknowledged: part.iter().map(|second| second.acknowledged).sum::<u64>().div_ceil(part.len() as u64),
             errors: part.iter().map(|second| second.errors).sum::<u64>().div_ceil(part.len() as u64),
         };
         let bars: Vec<_> = self.report.per_second.chunks(step).map(average).collect();
         let most = bars.iter().map(|bar| bar.acknowledged + bar.errors).max().unwrap_or(0).max(1);
         let step = step as u64;
-        for (index, Second { acknowledged, errors }) in (0..).zip(bars) {
+        for (index, SecondCounts { acknowledged, errors }) in (0..).zip(bars) {
             let x = self.x(index * step * 1000);
             let width = (self.x((index + 1) * step * 1000) - x).saturating_sub(1).max(1);
             let title = format!("At {} s: {acknowledged} acknowledged, {errors} errors", index * step);

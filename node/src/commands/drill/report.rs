@@ -69,7 +69,7 @@ pub(super) struct Report {
     pub(super) urls: Vec<UrlCounts>,
     pub(super) error_reasons: Vec<ErrorReason>,
     pub(super) timeline: Vec<Event>,
-    pub(super) per_second: Vec<Second>,
+    pub(super) per_second: Vec<SecondCounts>,
 }
 
 #[derive(Serialize)]
@@ -90,7 +90,7 @@ pub(super) struct ErrorReason {
 }
 
 #[derive(Clone, Copy, Default, Serialize)]
-pub(super) struct Second {
+pub(super) struct SecondCounts {
     pub(super) acknowledged: u64,
     pub(super) errors: u64,
 }
@@ -280,10 +280,10 @@ fn timeline(ledger: &Ledger, gaps: &[Gap], errors: &[ErrorReason]) -> Vec<Event>
 }
 
 /// Answers after the last new write count for the last second.
-fn per_second(ledger: &Ledger) -> Vec<Second> {
+fn per_second(ledger: &Ledger) -> Vec<SecondCounts> {
     let last = usize::try_from(ledger.until_ms.saturating_sub(500) / 1000).unwrap_or(0);
     let index = |ms: u64| usize::try_from(ms / 1000).unwrap_or(last).min(last);
-    let mut all = vec![Second::default(); last + 1];
+    let mut all = vec![SecondCounts::default(); last + 1];
     for write in ledger.writes.iter().filter(|write| write.outcome.is_acknowledged()) {
         all[index(write.at_ms)].acknowledged += 1;
     }

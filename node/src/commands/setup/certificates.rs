@@ -17,13 +17,13 @@ const NODE_DAYS: i64 = 10 * 365;
 const SERVER_DAYS: i64 = 2 * 365;
 
 /// A certificate and its key, in PEM format.
-pub(super) struct Pair {
+pub(super) struct CertificateAndKey {
     pub(super) certificate: String,
     pub(super) key: String,
 }
 
 pub(super) struct Authority {
-    pub(super) pair: Pair,
+    pub(super) pair: CertificateAndKey,
     issuer: Issuer<'static, KeyPair>,
 }
 
@@ -38,41 +38,41 @@ impl Authority {
     }
 
     /// Loads a CA that [`Self::for_nodes`] has created.
-    pub(super) fn of_nodes(pair: Pair) -> anyhow::Result<Self> {
+    pub(super) fn of_nodes(pair: CertificateAndKey) -> anyhow::Result<Self> {
         let key = KeyPair::from_pem(&pair.key).context("ca.key is not a key in PEM format")?;
         Ok(Self { pair, issuer: Issuer::new(authority_params(NODES_CA)?, key) })
     }
 
     fn create(name: &str) -> anyhow::Result<Self> {
         let (params, key) = (authority_params(name)?, KeyPair::generate()?);
-        let pair = Pair { certificate: params.self_signed(&key)?.pem(), key: key.serialize_pem() };
+        let pair = CertificateAndKey { certificate: params.self_signed(&key)?.pem(), key: key.serialize_pem() };
         Ok(Self { pair, issuer: Issuer::new(params, key) })
     }
 
     /// A node is both a client and a server of other nodes.
-    pub(super) fn sign_node(&self, host: &str) -> anyhow::Result<Pair> {
+    pub(super) fn sign_node(&self, host: &str) -> anyhow::Result<CertificateAndKey> {
         let mut params = params("Quorate node", vec![host.to_owned()], NODE_DAYS)?;
         params.extended_key_usages = vec![ServerAuth, ClientAuth];
         self.sign(params)
     }
 
-    pub(super) fn sign_server(&self, hosts: Vec<String>) -> anyhow::Result<Pair> {
+    pub(super) fn sign_server(&self, hosts: Vec<String>) -> anyhow::Result<CertificateAndKey> {
         let mut params = params("Quorate", hosts, SERVER_DAYS)?;
         params.extended_key_usages = vec![ServerAuth];
         self.sign(params)
     }
 
-    fn sign(&self, mut params: CertificateParams) -> anyhow::Result<Pair> {
+    fn sign(&self, mut params: CertificateParams) -> anyhow::Result<CertificateAndKey> {
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         // Python's strict verification needs it.
         params.use_authority_key_identifier_extension = true;
         let key = KeyPair::generate()?;
-        Ok(Pair { certificate: params.signed_by(&key, &self.issuer)?.pem(), key: key.serialize_pem() })
+        Ok(CertificateAndKey { certificate: params.signed_by(&key, &self.issuer)?.pem(), key: key.serialize_pem() })
     }
 }
 
 /// Checks that nodes with the `ca.pem` of this folder accept a certificate.
-pub(super) fn verify(folder: &Path, pair: &Pair) -> anyhow::Result<()> {
+pub(super) fn verify(folder: &Path, pair: &CertificateAndKey) -> anyhow::Result<()> {
     let file = folder.join(format!("{}.tmp", uuid::Uuid::new_v4()));
     super::write_private(&file, &format!("{}{}", pair.certificate, pair.key))?;
     let files = ClusterTls { certificate: file.clone(), key: file.clone(), authority: folder.join("ca.pem") };

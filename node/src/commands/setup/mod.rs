@@ -19,7 +19,7 @@ use reqwest::Url;
 
 use super::config::take_config;
 use crate::config::Config;
-use certificates::{Authority, Pair};
+use certificates::{Authority, CertificateAndKey};
 use identities::Identities;
 use settings::{BACKUP_KEY, Settings, is_loopback};
 
@@ -153,14 +153,14 @@ impl Init {
         Ok(())
     }
 
-    fn web_certificate(&self, folder: &Path, settings: &Settings) -> anyhow::Result<Option<Pair>> {
+    fn web_certificate(&self, folder: &Path, settings: &Settings) -> anyhow::Result<Option<CertificateAndKey>> {
         if self.behind_proxy {
             return Ok(None);
         }
         let read =
             |file: &Path| std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()));
         if let (Some(certificate), Some(key)) = (&self.certificate, &self.key) {
-            return Ok(Some(Pair { certificate: read(certificate)?, key: read(key)? }));
+            return Ok(Some(CertificateAndKey { certificate: read(certificate)?, key: read(key)? }));
         }
         // Its key is not kept, so that nobody can sign for other hosts with a CA that people trust.
         let authority = Authority::for_clients()?;
@@ -204,7 +204,7 @@ impl Certificate {
             let hint = "set --folder to the folder of quorate config init";
             std::fs::read_to_string(&file).with_context(|| format!("cannot read {}; {hint}", file.display()))
         };
-        let authority = Authority::of_nodes(Pair { certificate: read("ca.pem")?, key: read("ca.key")? })?;
+        let authority = Authority::of_nodes(CertificateAndKey { certificate: read("ca.pem")?, key: read("ca.key")? })?;
         let pair = authority.sign_node(&self.node)?;
         certificates::verify(&self.folder, &pair)?;
         let own = self.folder.join(&self.node);
@@ -243,7 +243,7 @@ fn random_secret() -> String {
     format!("{}{}", uuid::Uuid::new_v4().simple(), uuid::Uuid::new_v4().simple())
 }
 
-fn write_pair(folder: &Path, name: &str, pair: &Pair) -> anyhow::Result<()> {
+fn write_pair(folder: &Path, name: &str, pair: &CertificateAndKey) -> anyhow::Result<()> {
     write_private(&folder.join(format!("{name}.key")), &pair.key)?;
     write_private(&folder.join(format!("{name}.pem")), &pair.certificate)
 }

@@ -19,11 +19,11 @@ pub(crate) struct Controls {
     pub(crate) can_correct: bool,
     /// What a correction does to other approvals.
     pub(crate) side_effect: Option<String>,
-    pub(crate) editing: Option<Editing>,
+    pub(crate) editing: Option<OpenCorrection>,
 }
 
 /// The correction that is open when the page loads.
-pub(crate) struct Editing {
+pub(crate) struct OpenCorrection {
     /// See [`key`].
     pub(crate) key: String,
     /// What she has sent, if it was not accepted.
@@ -61,7 +61,7 @@ pub(crate) fn watched(calls: &[Call], offered: &BTreeSet<u32>) -> Vec<u32> {
     offered.iter().filter(|action| needed.contains(action)).take(WATCHED_MAX).copied().collect()
 }
 
-pub(super) struct Tick {
+pub(super) struct ActionCheckbox {
     pub(super) action: u32,
     pub(super) is_ticked: bool,
     /// The CSS classes, such as `needs-0 needed-1`, with positions in [`Controls::watched`].
@@ -69,14 +69,14 @@ pub(super) struct Tick {
 }
 
 impl Controls {
-    pub(super) fn tick(&self, call: &Call) -> Option<Tick> {
+    pub(super) fn tick(&self, call: &Call) -> Option<ActionCheckbox> {
         let action = call.action.filter(|action| self.offered.contains(action))?;
         let mut classes = Vec::new();
         for (position, needed) in self.watched.iter().enumerate() {
             classes.extend((*needed == action).then(|| format!("needed-{position}")));
             classes.extend(call.needs.contains(needed).then(|| format!("needs-{position}")));
         }
-        Some(Tick { action, is_ticked: !self.unticked.contains(&action), classes: classes.join(" ") })
+        Some(ActionCheckbox { action, is_ticked: !self.unticked.contains(&action), classes: classes.join(" ") })
     }
 
     pub(super) fn correction<'a>(

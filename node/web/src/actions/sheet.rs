@@ -3,14 +3,14 @@
 use askama::Template;
 use quorate_model::view::allowed::{Argument, CANNOT_BE_UNDONE, Call, Change, Headline, Line, Span, View};
 
-use super::controls::{Controls, Correction, Tick};
+use super::controls::{ActionCheckbox, Controls, Correction};
 
 /// A sheet with more calls scrolls, so that the rest of its page stays near.
 const CALLS_MAX: usize = 20;
 
 #[derive(Template)]
 #[template(path = "sheet.html")]
-pub(super) struct Sheet<'a> {
+pub(super) struct CallTable<'a> {
     pub(super) calls: &'a [Call],
     /// The column names, set if the calls are alike and form a table.
     pub(super) columns: Option<Vec<&'a str>>,
@@ -46,7 +46,7 @@ struct Words<'a> {
     spans: &'a [Span],
 }
 
-impl Sheet<'_> {
+impl CallTable<'_> {
     fn is_list(&self) -> bool {
         self.calls.len() > 1
     }
@@ -61,7 +61,7 @@ impl Sheet<'_> {
         self.has_headline && !self.is_list() && argument.is_amount && is_first()
     }
 
-    fn tick(&self, call: &Call) -> Option<Tick> {
+    fn tick(&self, call: &Call) -> Option<ActionCheckbox> {
         self.controls?.tick(call)
     }
 

@@ -13,9 +13,9 @@ use serde_json::json;
 
 use super::approval::informed_caller;
 use crate::Web;
-use crate::actions::controls::{Editing, parse_key};
+use crate::actions::controls::{OpenCorrection, parse_key};
 use crate::error::PageError;
-use crate::form::Posted;
+use crate::form::FormData;
 use crate::visitor::Visitor;
 
 /// The choice that approves the ticked actions. Unlike `approved`, it does not take a form without ticks for “all”.
@@ -28,11 +28,11 @@ pub(super) fn open_actions(actions: &Actions) -> impl Iterator<Item = &Action> {
     actions.actions.iter().filter(|action| action.state == "open")
 }
 
-pub(super) fn has_ticks(posted: &Posted) -> bool {
+pub(super) fn has_ticks(posted: &FormData) -> bool {
     posted.one("decision") == Some(TICKED) || posted.one("action").is_some()
 }
 
-pub(super) fn unticked(actions: &Actions, posted: &Posted) -> BTreeSet<u32> {
+pub(super) fn unticked(actions: &Actions, posted: &FormData) -> BTreeSet<u32> {
     let numbers = open_actions(actions).map(|action| action.action);
     if has_ticks(posted) {
         let ticked = ticked(posted);
@@ -43,7 +43,7 @@ pub(super) fn unticked(actions: &Actions, posted: &Posted) -> BTreeSet<u32> {
     numbers.enumerate().filter_map(|(position, number)| positions.contains(&position).then_some(number)).collect()
 }
 
-fn ticked(posted: &Posted) -> BTreeSet<u32> {
+fn ticked(posted: &FormData) -> BTreeSet<u32> {
     posted.all("action").iter().filter_map(|number| number.parse().ok()).collect()
 }
 
@@ -52,7 +52,7 @@ pub(super) async fn unticked_positions(
     web: &Web,
     visitor: &Visitor,
     item: &str,
-    posted: &Posted,
+    posted: &FormData,
 ) -> Result<String, PageError> {
     if !has_ticks(posted) {
         return Ok(String::new());
@@ -64,21 +64,21 @@ pub(super) async fn unticked_positions(
 }
 
 /// The key of the argument to correct, and its new value as typed.
-pub(super) fn correction(posted: &Posted) -> Option<(&str, &str)> {
+pub(super) fn correction(posted: &FormData) -> Option<(&str, &str)> {
     [("correct", "new"), ("restore", "old")].into_iter().find_map(|(button, field)| {
         let key = posted.one(button)?;
         Some((key, posted.one(&format!("{field}.{key}"))?))
     })
 }
 
-pub(super) fn editing(posted: &Posted) -> Option<Editing> {
+pub(super) fn editing(posted: &FormData) -> Option<OpenCorrection> {
     match correction(posted) {
-        Some((key, typed)) => Some(Editing { key: key.to_owned(), typed: Some(typed.to_owned()) }),
-        None => posted.one("show").map(|key| Editing { key: key.to_owned(), typed: None }),
+        Some((key, typed)) => Some(OpenCorrection { key: key.to_owned(), typed: Some(typed.to_owned()) }),
+        None => posted.one("show").map(|key| OpenCorrection { key: key.to_owned(), typed: None }),
     }
 }
 
-pub(super) async fn correct(web: &Web, visitor: &Visitor, item: &str, posted: &Posted) -> Result<(), PageError> {
+pub(super) async fn correct(web: &Web, visitor: &Visitor, item: &str, posted: &FormData) -> Result<(), PageError> {
     let refuse = |message: &str| refused("correction", message);
     let (key, typed) = correction(posted).unwrap_or_default();
     let (action, pointer) = parse_key(key).ok_or_else(|| refuse("The form names no argument to correct."))?;
@@ -97,7 +97,7 @@ pub(super) async fn left_out(
     web: &Web,
     visitor: &Visitor,
     item: &str,
-    posted: &Posted,
+    posted: &FormData,
 ) -> Result<BTreeSet<u32>, PageError> {
     let actions = read(web, visitor, item).await?;
     if ticked(posted).is_empty() || actions.too_large.is_some() {
@@ -117,7 +117,7 @@ pub(super) async fn approve_some(
     web: &Web,
     visitor: &Visitor,
     item: &str,
-    posted: &Posted,
+    posted: &FormData,
     left_out: BTreeSet<u32>,
 ) -> Result<(), PageError> {
     let request =
@@ -134,7 +134,7 @@ pub(super) async fn has_other_ticks(
     web: &Web,
     visitor: &Visitor,
     item: &str,
-    posted: &Posted,
+    posted: &FormData,
 ) -> Result<bool, PageError> {
     if !has_ticks(posted) {
         return Ok(false);
@@ -148,16 +148,16 @@ async fn read(web: &Web, visitor: &Visitor, item: &str) -> Result<Actions, PageE
     Ok(web.api.actions(&visitor.caller, ActionsOf { run: id.run, item: Some(id.number) }).await?)
 }
 
-fn informed(visitor: &Visitor, posted: &Posted) -> Result<Human, PageError> {
+fn informed(visitor: &Visitor, posted: &FormData) -> Result<Human, PageError> {
     let caller = informed_caller(&visitor.caller, posted).map(Into::into);
     Ok(Human::new(caller.as_ref().unwrap_or(&visitor.caller))?)
 }
 
-fn snapshot(posted: &Posted) -> String {
+fn snapshot(posted: &FormData) -> String {
     posted.one("snapshot").unwrap_or_default().to_owned()
 }
 
-fn note(posted: &Posted) -> Option<String> {
+fn note(posted: &FormData) -> Option<String> {
     posted.filled("note").map(|note| note.replace("\r\n", "\n"))
 }
 

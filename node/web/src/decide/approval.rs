@@ -4,7 +4,7 @@
 use agentprocess::json::Object;
 use quorate_model::admin::ErrorDetails;
 use quorate_model::view::allowed::Allowed;
-use quorate_model::view::shown::Named;
+use quorate_model::view::shown::FormatWithNames;
 use quorate_model::view::{Actions, Change, Event, EventKind};
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::{Caller, WorkItemId};
@@ -14,10 +14,10 @@ use crate::Web;
 use crate::actions::{CallList, having_seen_actions};
 use crate::backend::read_view;
 use crate::error::PageError;
-use crate::form::Posted;
+use crate::form::FormData;
 use crate::item::objections::{Objection, objections};
 use crate::item::run::{Item, Run};
-use crate::item::take::Standing;
+use crate::item::take::DecisionEligibility;
 use crate::visitor::Visitor;
 
 /// The code of a decision that the page has stopped itself.
@@ -41,7 +41,7 @@ impl Approval {
         web: &Web,
         visitor: &Visitor,
         item: &Item,
-        standing: &Standing,
+        standing: &DecisionEligibility,
         changes: &[Change],
         names: &Names,
     ) -> Self {
@@ -55,7 +55,7 @@ impl Approval {
         let found = web.api.actions(&visitor.caller, ActionsOf { run: id.run, item: Some(id.number) }).await;
         let allowed = found
             .as_ref()
-            .map(|actions| Allowed::of(actions, &Named(&visitor.clock, &|id| names.of(id))))
+            .map(|actions| Allowed::of(actions, &FormatWithNames(&visitor.clock, &|id| names.of(id))))
             .unwrap_or_default();
         Self {
             is_incomplete: found.is_err() || allowed.too_large.is_some(),
@@ -79,7 +79,7 @@ pub(super) fn read_changes(changes: &[Object], item: &Item) -> Result<Vec<Change
 }
 
 /// The caller with what her page has shown. `None` unless that was all that approving does.
-pub(super) fn informed_caller(caller: &Caller, posted: &Posted) -> Option<Caller> {
+pub(super) fn informed_caller(caller: &Caller, posted: &FormData) -> Option<Caller> {
     let mut informed = (posted.one("allows") == Some("shown")).then(|| having_seen_actions(caller))?;
     informed.saw(posted.one("findings").unwrap_or_default());
     Some(informed)
@@ -90,7 +90,7 @@ pub(super) async fn unseen(
     web: &Web,
     visitor: &Visitor,
     (run, item): (&Run, &Item),
-    posted: &Posted,
+    posted: &FormData,
 ) -> Result<Option<ErrorDetails>, PageError> {
     let Some(decision @ ("approved" | "returned")) = super::send::decision(posted) else {
         return Ok(None);
@@ -100,7 +100,7 @@ pub(super) async fn unseen(
     if posted.one("allows") == Some("incomplete") {
         return Ok(Some(stop("Your page did not show what approving does. Nothing was decided.")));
     }
-    let standing = Standing::read(web, visitor, run.id()?, item).await?;
+    let standing = DecisionEligibility::read(web, visitor, run.id()?, item).await?;
     let releases_calls = decision == "approved" || standing.offer.shows_calls;
     if !releases_calls || (standing.comments == 0 && standing.stop_request.is_none()) {
         return Ok(None);

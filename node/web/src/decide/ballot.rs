@@ -4,13 +4,13 @@ use agentprocess::{StepKind, Target};
 use quorate_model::sentence::{AWAITS_SECOND_PERSON, after, leads_to};
 use quorate_proto::question::{Answer, Offer, QuestionKind};
 
-use crate::form::Posted;
+use crate::form::FormData;
 use crate::item::run::{Item, Run};
 use crate::lists::group_name;
 
 /// A choice. Its button shows once it is chosen.
 #[derive(Clone, Debug)]
-pub(super) struct Way {
+pub(super) struct DecisionOption {
     /// The form value, which [`super::send::decision`] reads.
     pub(super) value: String,
     /// Which of the style's classes `pick-…` and `on-…` it uses: `yes`, `omit`, `hand`, `third`, `no` or `end`.
@@ -25,11 +25,11 @@ pub(super) struct Way {
     pub(super) is_chosen: bool,
 }
 
-pub(super) struct Ballot {
+pub(super) struct DecisionOptions {
     pub(super) heading: String,
-    pub(super) ways: Vec<Way>,
+    pub(super) ways: Vec<DecisionOption>,
     /// The option that ends the run. It is kept apart, so that nobody chooses it by mistake.
-    pub(super) end: Option<Way>,
+    pub(super) end: Option<DecisionOption>,
     /// The classes and texts of the buttons.
     pub(super) buttons: Vec<(&'static str, String)>,
     /// The classes of the ways that need a note.
@@ -42,8 +42,8 @@ pub(super) struct Ballot {
     pub(super) refused: Vec<(String, String)>,
 }
 
-impl Ballot {
-    pub(super) fn new(run: &Run, item: &Item, offer: &Offer, posted: &Posted) -> Self {
+impl DecisionOptions {
+    pub(super) fn new(run: &Run, item: &Item, offer: &Offer, posted: &FormData) -> Self {
         let chosen = posted.one("decision");
         let step = run.step(item);
         let subject = run.name();
@@ -58,7 +58,7 @@ impl Ballot {
                 || ("Next:".to_owned(), "the route of the result".to_owned()),
                 |then| (then.text, then.name),
             );
-            Way {
+            DecisionOption {
                 value: value.to_owned(),
                 class,
                 title: way_title.to_owned(),
@@ -86,10 +86,11 @@ impl Ballot {
                 vec![("yes", "Accept the result".to_owned()), complete, ("no", "Give it back".to_owned()), end_button];
             ("Is the result right?", ways, end, buttons, "on-no on-end")
         } else if item.view.is_escalated() {
-            let fail = Way { class: "no", ..way("failed", "no", "End the run as failed", "x", "stop") };
+            let fail = DecisionOption { class: "no", ..way("failed", "no", "End the run as failed", "x", "stop") };
             let returned =
                 returning(offer).map_or_else(|| give_back("yes"), |title| way("returned", "yes", title, "b", "on"));
-            let with_later_calls = |way: Way| Way { text: format!("Any later calls are made. {}", way.text), ..way };
+            let with_later_calls =
+                |way: DecisionOption| DecisionOption { text: format!("Any later calls are made. {}", way.text), ..way };
             let all = [
                 (Answer::Return, returned.title.clone(), returned),
                 (
@@ -118,7 +119,7 @@ impl Ballot {
         } else {
             let routes = routes(run, item, posted);
             let has_routes = !routes.is_empty();
-            let complete = Way {
+            let complete = DecisionOption {
                 is_chosen: chosen.is_none_or(|chosen| !matches!(chosen, "failed" | "")),
                 ..way("completed", "yes", "Complete", "c", "on")
             };
@@ -140,7 +141,7 @@ impl Ballot {
     }
 }
 
-impl Ballot {
+impl DecisionOptions {
     /// Removes the options that allow calls, on a page that cannot show those calls.
     pub(super) fn remove_approval(&mut self) {
         self.ways.retain(|way| way.class != "yes");
@@ -181,13 +182,13 @@ pub(super) const MADE_BY_HAND: &str = "made_by_hand";
 pub(super) const ROUTE: &str = "to.";
 
 /// The steps to choose from when the work is done.
-pub(super) fn routes(run: &Run, item: &Item, posted: &Posted) -> Vec<Way> {
+pub(super) fn routes(run: &Run, item: &Item, posted: &FormData) -> Vec<DecisionOption> {
     let Some(work) = run.step(item).work() else { return Vec::new() };
     let route = |(index, route): (usize, &agentprocess::Route)| {
         let to = run.version.process.target_name(route.to);
         let then = leads_to(&run.version.process, &run.titles, route.to);
         let value = format!("{ROUTE}{to}");
-        Way {
+        DecisionOption {
             is_chosen: posted.one("decision") == Some(&value) || posted.one("next") == Some(to),
             value,
             class: "yes",

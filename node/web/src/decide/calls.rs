@@ -20,7 +20,7 @@ use crate::Web;
 use crate::actions::CallList;
 use crate::error::PageError;
 use crate::frame::{Frame, Section};
-use crate::item::decided::Done;
+use crate::item::decided::DecisionConfirmation;
 use crate::item::run::{Item, Run};
 use crate::time::Moment;
 use crate::visible::visible_html;
@@ -31,7 +31,7 @@ use crate::visitor::Visitor;
 pub(super) struct CallsPage {
     frame: Frame,
     /// The decision after which this page has opened.
-    pub(super) done: Option<Done>,
+    pub(super) done: Option<DecisionConfirmation>,
     settled: Option<SettleResult>,
     refused: Option<(String, Answer)>,
     run: String,

@@ -20,7 +20,7 @@ use super::upload::Limit;
 use crate::Web;
 use crate::backend::read_view;
 use crate::error::PageError;
-use crate::form::{Posted, people_list};
+use crate::form::{FormData, people_list};
 use crate::frame::{Frame, Section, html};
 use crate::item::run::Run;
 use crate::story::{Entry, Reader, cited_files};
@@ -64,10 +64,10 @@ pub(super) async fn show(
     Query(purpose): Query<Purpose>,
 ) -> Result<Response, PageError> {
     let run = Run::read(&web, &visitor.caller, &run).await?;
-    Ok(html(&page(&web, &visitor, &run, purpose, &Posted::default()).await?))
+    Ok(html(&page(&web, &visitor, &run, purpose, &FormData::default()).await?))
 }
 
-async fn page(web: &Web, visitor: &Visitor, run: &Run, purpose: Purpose, posted: &Posted) -> Result<Page, PageError> {
+async fn page(web: &Web, visitor: &Visitor, run: &Run, purpose: Purpose, posted: &FormData) -> Result<Page, PageError> {
     let (caller, clock, id) = (&visitor.caller, &visitor.clock, run.id()?);
     let (found, journal) = tokio::try_join!(web.api.find_run(caller, id), web.api.long_journal(caller, id, None))?;
     let found: FoundRun = typed(&found)?;

@@ -35,17 +35,17 @@ use serde::Deserialize;
 
 use super::Web;
 use super::error::PageError;
-use super::form::Posted;
+use super::form::FormData;
 use super::inbox::filter::{Address, Filter};
 use super::inbox::following;
-use super::item::decided::{self, AfterDecision, CORRECTED, Closed};
+use super::item::decided::{self, AfterDecision, CORRECTED, ClosedWorkItem};
 use super::item::run::Run;
 use super::item::take;
 use super::tour::is_tour;
 use super::visible::visible_html;
 use super::visitor::Visitor;
 
-use page::{Draft, Page};
+use page::{Page, SubmittedForm};
 pub(super) use send::receive;
 use start_form::start_form;
 
@@ -89,7 +89,8 @@ async fn show(
             return Ok(visible_html(&page));
         }
     }
-    let mut draft = Draft { posted: start_form(&run, &item, &visitor.clock, done.is_some()), ..Draft::default() };
+    let mut draft =
+        SubmittedForm { posted: start_form(&run, &item, &visitor.clock, done.is_some()), ..SubmittedForm::default() };
     draft.posted.set(amend::UNTICKED.to_owned(), shown.unticked);
     Ok(visible_html(&Page::new(&web, &visitor, (&run, &item), draft, (done, &list.into())).await?))
 }
@@ -146,7 +147,7 @@ async fn decide(
     };
     let is_repeat = refused.code == "retry";
     let issues = if refused.code == "conflict" { Vec::new() } else { refused.issues };
-    let draft = Draft { posted, issues, message: message.to_owned(), is_repeat };
+    let draft = SubmittedForm { posted, issues, message: message.to_owned(), is_repeat };
     let page = Page::new(&web, &visitor, (&run, &item), draft, (None, &list)).await?;
     Ok((status, visible_html(&page)).into_response())
 }
@@ -157,10 +158,11 @@ async fn after_closing(
     visitor: &Visitor,
     (run, id): (&Run, &str),
     list: &Filter,
-    posted: &Posted,
+    posted: &FormData,
 ) -> Result<Response, PageError> {
     let decision = send::decision(posted);
-    let closed = Closed::read(web, &visitor.caller, id).await?.filter(|closed| closed.is_by(&visitor.caller, decision));
+    let closed =
+        ClosedWorkItem::read(web, &visitor.caller, id).await?.filter(|closed| closed.is_by(&visitor.caller, decision));
     let is_approved = closed.as_ref().is_some_and(|closed| !closed.is_amended()) && decision == Some("approved");
     let has_other_ticks = is_approved && amend::has_other_ticks(web, visitor, id, posted).await?;
     let Some(closed) = closed.filter(|_| !has_other_ticks) else {

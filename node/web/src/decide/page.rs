@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use super::amend::TICKED;
 use super::approval::{Approval, read_changes};
-use super::ballot::{Ballot, Way, deciders, routes};
+use super::ballot::{DecisionOption, DecisionOptions, deciders, routes};
 use super::briefing::Briefing;
 use super::calls::Call;
 use super::changes::{StepChanges, seen, since};
@@ -24,23 +24,23 @@ use super::upload::Limit;
 use crate::Web;
 use crate::actions::CallList;
 use crate::error::PageError;
-use crate::form::{self, Field, Posted};
+use crate::form::{self, Field, FormData};
 use crate::frame::{Frame, Section};
 use crate::inbox::filter::Filter;
-use crate::item::decided::Done;
+use crate::item::decided::DecisionConfirmation;
 use crate::item::run::{Item, Run};
-use crate::item::take::Standing;
+use crate::item::take::DecisionEligibility;
 use crate::lists::{Number, first_numbers};
 use crate::prose;
-use crate::story::{Datum, Reader, cited_files, size};
+use crate::story::{LabeledValue, Reader, cited_files, size};
 use crate::time::Moment;
 use crate::tour::Guide;
 use crate::visitor::Visitor;
 
 /// What a form was sent with, to show it again.
 #[derive(Default)]
-pub(super) struct Draft {
-    pub(super) posted: Posted,
+pub(super) struct SubmittedForm {
+    pub(super) posted: FormData,
     pub(super) issues: Vec<String>,
     /// Why it is shown again, if there are no issues.
     pub(super) message: String,
@@ -57,7 +57,7 @@ pub(super) struct Page {
     item: String,
     process: String,
     version: u32,
-    done: Option<Done>,
+    done: Option<DecisionConfirmation>,
     changes: Vec<StepChanges>,
     message: String,
     /// The id of the control that each issue is about, and its text.
@@ -91,13 +91,13 @@ pub(super) struct Page {
     /// The calls that agents may ask for again after this decision.
     calls: Vec<Call>,
     omitted_calls: u64,
-    inputs: Vec<Datum>,
+    inputs: Vec<LabeledValue>,
     started_by: String,
     started: Option<Moment>,
-    work: Option<Work>,
+    work: Option<ResultForm>,
     /// The decisions on offer, or `None` if the visitor may not decide.
-    ballot: Option<Ballot>,
-    standing: Standing,
+    ballot: Option<DecisionOptions>,
+    standing: DecisionEligibility,
     deciders: String,
     due: Option<Moment>,
     /// The exact due time, shown only in print.
@@ -108,13 +108,13 @@ pub(super) struct Page {
     seen: String,
     /// The list of people to pick from, as safe HTML.
     people: String,
-    posted: Posted,
+    posted: FormData,
     /// Whose answers the browser keeps.
     keeper: String,
 }
 
 /// The form for the result of a step.
-struct Work {
+struct ResultForm {
     /// The form shows only while this way is chosen.
     class: &'static str,
     fields: Vec<Field>,
@@ -123,11 +123,11 @@ struct Work {
     needs_file: bool,
     limit: Limit,
     needs_link: bool,
-    routes: Vec<Way>,
+    routes: Vec<DecisionOption>,
 }
 
-impl Work {
-    fn new((run, item): (&Run, &Item), limit: Limit, fields: Vec<Field>, posted: &Posted, files: &FileInfos) -> Self {
+impl ResultForm {
+    fn new((run, item): (&Run, &Item), limit: Limit, fields: Vec<Field>, posted: &FormData, files: &FileInfos) -> Self {
         let uploaded = |file: &String| files.get(file).map(|info| (file.clone(), info.name.clone(), size(info)));
         Self {
             limit,
@@ -146,13 +146,13 @@ impl Page {
         web: &Web,
         visitor: &Visitor,
         (run, item): (&Run, &Item),
-        draft: Draft,
-        (done, list): (Option<Done>, &Filter),
+        draft: SubmittedForm,
+        (done, list): (Option<DecisionConfirmation>, &Filter),
     ) -> Result<Self, PageError> {
         let (clock, step) = (&visitor.clock, run.step(item));
         let posted = draft.posted;
         let (org, id) = (&visitor.caller.org, run.id()?);
-        let standing = Standing::read(web, visitor, id, item);
+        let standing = DecisionEligibility::read(web, visitor, id, item);
         let cases = web.api.cases(&visitor.caller, [id].into());
         let calls = web.api.run_calls(&visitor.caller, id, None);
         let (journal, names, standing, cases, calls) =
@@ -191,7 +191,7 @@ impl Page {
         let fields = form::fields(&item.view.output(), &posted, ("output", &draft.issues), clock);
         let issues = issue_lines(&fields, &draft.issues);
         let limit = if step.work().is_some() { Some(Limit::read(web, visitor).await?) } else { None };
-        let work = limit.map(|limit| Work::new((run, item), limit, fields, &posted, &files));
+        let work = limit.map(|limit| ResultForm::new((run, item), limit, fields, &posted, &files));
         let mut page = Self {
             guide,
             frame: visitor.frame(&format!("{}: {}", run.name(), run.titles.step(&step.id)), Section::Inbox),
@@ -228,7 +228,7 @@ impl Page {
             started_by: names.of(&run.view.run.started_by),
             started: Timestamp::parse(&run.view.run.started_at).map(|at| clock.moment(at)),
             work,
-            ballot: standing.can_decide.then(|| Ballot::new(run, item, &standing.offer, &posted)),
+            ballot: standing.can_decide.then(|| DecisionOptions::new(run, item, &standing.offer, &posted)),
             standing,
             deciders: named_deciders(&reader, run, item),
             due: item.view.due.as_deref().and_then(Timestamp::parse).map(|due| clock.moment(due)),

@@ -14,9 +14,9 @@ use super::approval::Approval;
 use super::send::is_refusal;
 use crate::actions::controls::{Controls, watched};
 use crate::actions::{CallList, HeadlineHtml};
-use crate::form::Posted;
+use crate::form::FormData;
 use crate::item::run::{Item, Run};
-use crate::item::take::Standing;
+use crate::item::take::DecisionEligibility;
 
 #[expect(clippy::struct_excessive_bools, reason = "each chooses one text of the page")]
 pub(super) struct Proposal {
@@ -41,8 +41,8 @@ impl Proposal {
     pub(super) fn new(
         (run, item): (&Run, &Item),
         approval: &mut Approval,
-        standing: &Standing,
-        posted: &Posted,
+        standing: &DecisionEligibility,
+        posted: &FormData,
     ) -> Option<Self> {
         let StepKind::Approve { on_reject, .. } = &run.step(item).kind else { return None };
         let actions = &approval.actions;
@@ -69,7 +69,13 @@ impl Proposal {
     }
 }
 
-fn controls(run: &Run, actions: &Actions, calls: &CallList, standing: &Standing, posted: &Posted) -> Controls {
+fn controls(
+    run: &Run,
+    actions: &Actions,
+    calls: &CallList,
+    standing: &DecisionEligibility,
+    posted: &FormData,
+) -> Controls {
     let mut offered: BTreeSet<_> = open_actions(actions).map(|action| action.action).collect();
     if offered.len() < 2 || !standing.offer.has(Answer::LeaveOut) {
         offered.clear();

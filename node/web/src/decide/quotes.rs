@@ -27,17 +27,17 @@ impl Quote {
 }
 
 #[derive(Default)]
-pub(super) struct Said {
+pub(super) struct AgentStatements {
     pub(super) quotes: Vec<Quote>,
     /// The warning about refused calls.
     pub(super) refusals: Option<String>,
 }
 
-pub(super) fn take(story: &mut Story, approval: &Approval, visitor: &Visitor) -> Said {
+pub(super) fn take(story: &mut Story, approval: &Approval, visitor: &Visitor) -> AgentStatements {
     let refusals = approval.allows.as_ref().and_then(|calls| take_refusals(story, &calls.allowed.attempts));
     let mut quotes = take_rejections(story, visitor);
     quotes.extend(take_claims(story, &approval.actions));
-    Said { quotes, refusals }
+    AgentStatements { quotes, refusals }
 }
 
 /// The notes of rejections, latest first.

@@ -20,7 +20,7 @@ use super::approval::informed_caller;
 use super::ballot::{MADE_BY_HAND, ROUTE, SKIPPED};
 use crate::Web;
 use crate::error::PageError;
-use crate::form::{self, Posted};
+use crate::form::{self, FormData};
 use crate::item::decided::CORRECTED;
 use crate::item::run::{Item, Run};
 use crate::time::Clock;
@@ -35,7 +35,7 @@ pub(crate) async fn receive(
     run: &str,
     bodies: &BodyReader,
     request: Request,
-) -> Result<(Posted, Vec<String>), PageError> {
+) -> Result<(FormData, Vec<String>), PageError> {
     let (parts, body) = request.into_parts();
     let (body, _permit) = match bodies.read(body, caller).await {
         Ok(RequestBody::Complete(body, permit)) => (body, permit),
@@ -58,7 +58,7 @@ pub(crate) async fn receive(
         return Ok((pairs.into_iter().collect(), Vec::new()));
     }
     let mut fields = Multipart::from_request(request, &()).await.map_err(|_| refused("This is not a form."))?;
-    let (mut posted, mut issues) = (Posted::default(), Vec::new());
+    let (mut posted, mut issues) = (FormData::default(), Vec::new());
     while let Some(field) = fields.next_field().await.map_err(|_| refused("The form is damaged."))? {
         let name = field.name().unwrap_or_default().to_owned();
         let file = encoded_file_name(field.headers()).or_else(|| field.file_name().map(str::to_owned));
@@ -104,7 +104,7 @@ fn upload(run: &str, request: &str, name: &str, content_type: &str, content: &[u
 }
 
 /// The answer that a choice stands for. `None` if nothing was chosen.
-pub(super) fn decision(posted: &Posted) -> Option<&str> {
+pub(super) fn decision(posted: &FormData) -> Option<&str> {
     if amend::correction(posted).is_some() {
         return Some(CORRECTED);
     }
@@ -116,12 +116,12 @@ pub(super) fn decision(posted: &Posted) -> Option<&str> {
     Some(if completes { "completed" } else { chosen })
 }
 
-pub(super) fn is_refusal(posted: &Posted) -> bool {
+pub(super) fn is_refusal(posted: &FormData) -> bool {
     matches!(decision(posted), Some("rejected" | "failed"))
 }
 
 /// The page of actions has a field of its own for the note of a refusal.
-pub(super) fn note(posted: &Posted) -> Option<&str> {
+pub(super) fn note(posted: &FormData) -> Option<&str> {
     posted.filled("why").filter(|_| is_refusal(posted)).or(posted.filled("note"))
 }
 
@@ -131,7 +131,7 @@ pub(super) async fn warnings(
     web: &Web,
     visitor: &Visitor,
     (run, item): (&Run, &Item),
-    posted: &mut Posted,
+    posted: &mut FormData,
 ) -> Result<Vec<String>, PageError> {
     let has_result = decision(posted) == Some("completed") && posted.one("decision") != Some("accepted");
     let Some(work) = run.step(item).work().filter(|_| has_result) else { return Ok(Vec::new()) };
@@ -148,7 +148,7 @@ pub(super) async fn decide(
     visitor: &Visitor,
     run: &str,
     item: &Item,
-    posted: &Posted,
+    posted: &FormData,
 ) -> Result<(), PageError> {
     let field = |name| posted.one(name).unwrap_or_default().replace("\r\n", "\n");
     let (item_id, form) = (item.view.id.clone(), posted.one("request").unwrap_or_default());
@@ -184,7 +184,7 @@ pub(super) async fn decide(
 }
 
 /// The arguments of the tool `decide`.
-fn arguments(run: &str, item: &Item, posted: &Posted, clock: &Clock) -> Object {
+fn arguments(run: &str, item: &Item, posted: &FormData, clock: &Clock) -> Object {
     let (mut arguments, chosen) = (Object::new(), posted.one("decision").unwrap_or_default());
     arguments.set("runId", run).set("workItemId", item.view.id.as_str());
     arguments.set("snapshot", posted.one("snapshot").unwrap_or_default());
@@ -214,7 +214,7 @@ fn set_if_filled(arguments: &mut Object, name: &str, text: Option<&str>) {
     }
 }
 
-fn evidence(posted: &Posted) -> Vec<Value> {
+fn evidence(posted: &FormData) -> Vec<Value> {
     let item = |kind: &str, reference: &str| {
         let mut item = Object::new();
         item.set("kind", kind).set("ref", reference);

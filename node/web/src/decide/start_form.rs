@@ -2,13 +2,13 @@
 
 use quorate_model::view::Record;
 
-use crate::form::{self, Posted};
+use crate::form::{self, FormData};
 use crate::item::run::{Item, Run};
 use crate::time::Clock;
 
 /// The work that a check was unsure about, or the earlier answers to a task that was sent back. `follows_decision`: the page
 /// has opened by itself.
-pub(super) fn start_form(run: &Run, item: &Item, clock: &Clock, follows_decision: bool) -> Posted {
+pub(super) fn start_form(run: &Run, item: &Item, clock: &Clock, follows_decision: bool) -> FormData {
     let history = run.view.data.step(&item.view.step_id).filter(|_| !item.view.is_escalated());
     let earlier = item.view.candidate().or_else(|| history?.history.last());
     let mut posted = earlier.map(|record| filled(item, record, clock)).unwrap_or_default();
@@ -24,7 +24,7 @@ pub(super) fn start_form(run: &Run, item: &Item, clock: &Clock, follows_decision
     posted
 }
 
-fn filled(item: &Item, record: &Record, clock: &Clock) -> Posted {
+fn filled(item: &Item, record: &Record, clock: &Clock) -> FormData {
     let mut posted = form::posted(&item.view.output(), &record.output(), clock);
     posted.add("summary".to_owned(), record.summary.clone().unwrap_or_default());
     let (files, links): (Vec<_>, Vec<_>) = record.evidence().iter().partition(|evidence| evidence.is_file());

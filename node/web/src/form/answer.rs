@@ -2,11 +2,11 @@
 
 use agentprocess::FieldType;
 use agentprocess::json::{Object, Value};
-use quorate_model::input::{self, Column, Declared, Reading, Unclear, object};
+use quorate_model::input::{self, Column, FieldSpec, InputError, Interpretation, object};
 use quorate_model::sentence::title;
 
 use super::budget::{Budget, row_bytes, too_many_rows};
-use super::{Posted, column_name, control_name, paste_name};
+use super::{FormData, column_name, control_name, paste_name};
 use crate::time::Clock;
 
 /// Maximum number of questions shown about one field. Beyond that, the person has to correct their texts.
@@ -18,7 +18,7 @@ pub(crate) struct Question {
     /// The name of the radio buttons. It contains the text, so that an answer never counts for another one.
     pub(crate) name: String,
     pub(crate) typed: String,
-    pub(crate) readings: Vec<Reading>,
+    pub(crate) readings: Vec<Interpretation>,
     /// The text of the chosen reading, or nothing.
     pub(crate) chosen: String,
 }
@@ -38,7 +38,13 @@ pub(super) struct Answer {
     pub(super) is_too_long: bool,
 }
 
-pub(super) fn answer(name: &str, declared: &Declared, posted: &Posted, clock: &Clock, budget: &mut Budget) -> Answer {
+pub(super) fn answer(
+    name: &str,
+    declared: &FieldSpec,
+    posted: &FormData,
+    clock: &Clock,
+    budget: &mut Budget,
+) -> Answer {
     let mut reader = Reader { name, posted, clock, answer: Answer::default() };
     reader.answer.value = if declared.kind == FieldType::List {
         reader.list(declared, budget)
@@ -50,14 +56,14 @@ pub(super) fn answer(name: &str, declared: &Declared, posted: &Posted, clock: &C
 
 struct Reader<'a> {
     name: &'a str,
-    posted: &'a Posted,
+    posted: &'a FormData,
     clock: &'a Clock,
     answer: Answer,
 }
 
 impl Reader<'_> {
     /// Parses a control's text, or returns `None` if it is empty. An issue starts with `place`.
-    fn value(&mut self, declared: &Declared, text: &str, place: &str) -> Option<Value> {
+    fn value(&mut self, declared: &FieldSpec, text: &str, place: &str) -> Option<Value> {
         // Browsers send line ends as CR LF.
         let text = text.replace("\r\n", "\n").replace('\r', "\n");
         let text = if declared.kind == FieldType::String { text.as_str() } else { text.trim() };
@@ -73,7 +79,7 @@ impl Reader<'_> {
     }
 
     /// The value of the reading that the person has chosen.
-    fn ask(&mut self, declared: &Declared, text: &str, unclear: Unclear) -> Result<Value, Unclear> {
+    fn ask(&mut self, declared: &FieldSpec, text: &str, unclear: InputError) -> Result<Value, InputError> {
         if unclear.readings.is_empty() {
             return Err(unclear);
         }
@@ -92,7 +98,7 @@ impl Reader<'_> {
         chosen.map_or(Err(unclear), |chosen| input::read(declared, chosen, self.clock.zone()))
     }
 
-    fn list(&mut self, declared: &Declared, budget: &mut Budget) -> Option<Value> {
+    fn list(&mut self, declared: &FieldSpec, budget: &mut Budget) -> Option<Value> {
         let has_columns = !declared.columns.is_empty() && self.posted.all(&control_name(self.name)).is_empty();
         self.answer.has_columns = has_columns;
         let row_bytes = row_bytes(self.name, declared, has_columns);
@@ -132,7 +138,7 @@ impl Reader<'_> {
     }
 
     /// The rows that are not empty. `None` if they exceed the budget.
-    fn rows(&mut self, declared: &Declared, budget: &mut Budget, row_bytes: usize) -> Option<Vec<Vec<String>>> {
+    fn rows(&mut self, declared: &FieldSpec, budget: &mut Budget, row_bytes: usize) -> Option<Vec<Vec<String>>> {
         let (name, posted) = (self.name, self.posted);
         // A form sends one empty row for a list without any.
         let given_max = budget.rows_left(row_bytes) + 1;

@@ -5,7 +5,7 @@
 
 use agentprocess::FieldType;
 use agentprocess::json::Value;
-use quorate_model::input::Declared;
+use quorate_model::input::FieldSpec;
 
 /// Maximum size of all lists of a form together.
 const FORM_BYTES_MAX: usize = 8 << 20;
@@ -39,15 +39,15 @@ impl Budget {
 }
 
 /// The declaration of a field, as forms show it.
-pub(super) fn declaration(name: &str, source: &Value) -> Declared {
-    let mut declared = Declared::parse(source);
+pub(super) fn declaration(name: &str, source: &Value) -> FieldSpec {
+    let mut declared = FieldSpec::parse(source);
     if name.len() > TABLE_NAME_BYTES_MAX {
         declared.columns.clear();
     }
     declared
 }
 
-pub(super) fn row_bytes(name: &str, list: &Declared, has_columns: bool) -> usize {
+pub(super) fn row_bytes(name: &str, list: &FieldSpec, has_columns: bool) -> usize {
     let control = |label: &str, kind: FieldType| {
         let yes_and_no = if kind == FieldType::Boolean { 3 * CHOICE_BYTES } else { 0 };
         CONTROL_BYTES + yes_and_no + escaped_bytes(name) + escaped_bytes(label)

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_proto::{Caller, FileId};
 
-use super::{Control, Field, Posted, control_name};
+use super::{Control, Field, FormData, control_name};
 use crate::Web;
 use crate::error::PageError;
 
@@ -13,7 +13,7 @@ pub(crate) async fn ask_for_files(
     web: &Web,
     caller: &Caller,
     names: &BTreeSet<String>,
-    posted: &Posted,
+    posted: &FormData,
     fields: &mut [Field],
 ) -> Result<(), PageError> {
     let ids: Vec<FileId> = names.iter().filter_map(|name| posted.one(&control_name(name))?.parse().ok()).collect();

@@ -2,9 +2,9 @@
 
 use agentprocess::json::{Object, Value};
 use agentprocess::{FieldType, truncate_for_issue};
-use quorate_model::input::Declared;
+use quorate_model::input::FieldSpec;
 
-use super::{Posted, read, warned_name};
+use super::{FormData, read, warned_name};
 use crate::Web;
 use crate::error::PageError;
 use crate::visitor::Visitor;
@@ -15,11 +15,11 @@ pub(crate) async fn warn_of_strangers(
     web: &Web,
     visitor: &Visitor,
     (prefix, declared): (&str, &Object),
-    posted: &mut Posted,
+    posted: &mut FormData,
 ) -> Result<Vec<String>, PageError> {
     let values = read(declared, posted, &visitor.clock);
     let named = declared.iter().filter_map(|(name, source)| {
-        let field = Declared::parse(source);
+        let field = FieldSpec::parse(source);
         let is_typed = field.kind == FieldType::Person && field.choices.is_empty();
         let address = values.get(name).filter(|value| is_typed && field.kind.matches(value)).and_then(Value::as_str)?;
         (posted.one(&warned_name(name)) != Some(address)).then_some((name, address))

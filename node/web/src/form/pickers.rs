@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use agentprocess::FieldType;
 use agentprocess::json::Object;
 use askama::Template;
-use quorate_model::input::Declared;
+use quorate_model::input::FieldSpec;
 use quorate_service::operations::Colleague;
 
 use crate::Web;
@@ -42,11 +42,11 @@ pub(crate) async fn people_list(web: &Web, visitor: &Visitor) -> String {
 
 /// `people`, for declared fields, which take only addresses. Nothing if no field asks for a person.
 pub(crate) async fn address_list(web: &Web, visitor: &Visitor, declared: &Object) -> String {
-    let asks = |field: Declared| {
+    let asks = |field: FieldSpec| {
         let mut kinds = field.columns.iter().map(|column| column.kind).chain([field.kind, field.item().kind]);
         kinds.any(|kind| kind == FieldType::Person)
     };
-    if !declared.iter().map(|(_, source)| Declared::parse(source)).any(asks) {
+    if !declared.iter().map(|(_, source)| FieldSpec::parse(source)).any(asks) {
         return String::new();
     }
     datalist("people", colleagues(web, visitor).await.into_iter().filter_map(|it| Some((it.address?, it.name))))

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 /// The posted texts by the name of their control, in the order of the page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Posted(BTreeMap<String, Vec<String>>);
+pub(crate) struct FormData(BTreeMap<String, Vec<String>>);
 
-impl Posted {
+impl FormData {
     pub(crate) fn add(&mut self, name: String, text: String) {
         self.0.entry(name).or_default().push(text);
     }
@@ -49,7 +49,7 @@ impl Posted {
     }
 }
 
-impl FromIterator<(String, String)> for Posted {
+impl FromIterator<(String, String)> for FormData {
     fn from_iter<T: IntoIterator<Item = (String, String)>>(pairs: T) -> Self {
         let mut posted = Self::default();
         pairs.into_iter().for_each(|(name, text)| posted.add(name, text));

@@ -5,7 +5,7 @@ use agentprocess::time::Timestamp;
 use askama::Template;
 use proptest::prelude::*;
 
-use super::{Field, Posted, fields, posted, read};
+use super::{Field, FormData, fields, posted, read};
 use crate::browser;
 use crate::time::Clock;
 
@@ -44,11 +44,11 @@ fn clock() -> Clock {
     Clock::new(Some("Europe/Berlin"), Timestamp::parse("2026-12-23T12:00:00Z").unwrap())
 }
 
-fn pairs(pairs: &[(&str, &str)]) -> Posted {
+fn pairs(pairs: &[(&str, &str)]) -> FormData {
     pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
 }
 
-fn page(declared: &Object, posted: &Posted, issues: &[&str]) -> String {
+fn page(declared: &Object, posted: &FormData, issues: &[&str]) -> String {
     let issues: Vec<_> = issues.iter().map(|issue| (*issue).to_owned()).collect();
     Page { form: fields(declared, posted, ("output", &issues), &clock()) }.render().unwrap()
 }
@@ -109,12 +109,12 @@ fn what_cannot_be_read_is_sent_as_text_so_that_the_tool_refuses_it() {
 #[test]
 fn rows_pasted_from_a_spreadsheet_become_a_table() {
     let declared = object(DECLARED);
-    let rooms = |posted: &Posted| read(&declared, posted, &clock()).get("rooms").unwrap().to_string();
+    let rooms = |posted: &FormData| read(&declared, posted, &clock()).get("rooms").unwrap().to_string();
     for control in ["column.0.rooms", "paste.rooms"] {
         let posted = pairs(&[(control, "Name\tSeats\tOpen\r\nHall\t1 200\tTRUE\r\nAttic\t12\t\r\n")]);
         let expected = r#"[{"name":"Hall","seats":1200,"open":true},{"name":"Attic","seats":12}]"#;
         assert_eq!(rooms(&posted), expected);
-        let shown: Posted = browser::controls(&page(&declared, &posted, &[])).into_iter().collect();
+        let shown: FormData = browser::controls(&page(&declared, &posted, &[])).into_iter().collect();
         assert_eq!(shown.all("column.0.rooms"), ["Hall", "Attic"]);
         assert_eq!(rooms(&shown), expected);
     }
@@ -127,7 +127,7 @@ fn rows_pasted_from_a_spreadsheet_become_a_table() {
     assert!(html.contains("too many cells") && html.contains("a\t1\tyes\tmore"), "{html}");
 
     let declared = object(r#"{"lines":{"type":"list","items":"object"}}"#);
-    assert!(page(&declared, &Posted::default(), &[]).contains("paste a table from a spreadsheet"));
+    assert!(page(&declared, &FormData::default(), &[]).contains("paste a table from a spreadsheet"));
     let lines = read(&declared, &pairs(&[("field.lines", "what\tcost\r\nTaxi\t30\r\nBus\t2.5")]), &clock());
     assert_eq!(lines.to_string(), r#"{"lines":[{"what":"Taxi","cost":30},{"what":"Bus","cost":2.5}]}"#);
 }
@@ -141,7 +141,7 @@ fn issues_stand_at_their_fields() {
         "output.pric: x",
         "reason: required",
     ];
-    let form = fields(&object(DECLARED), &Posted::default(), ("output", &issues.map(str::to_owned)), &clock());
+    let form = fields(&object(DECLARED), &FormData::default(), ("output", &issues.map(str::to_owned)), &clock());
     let shown: Vec<_> =
         form.iter().flat_map(|field| field.issues.iter().map(|issue| (&*field.label, &**issue))).collect();
     let expected = [
@@ -186,7 +186,7 @@ fn scripts_in_declarations_and_values_are_text() {
         .collect();
     for declared in declared {
         let declared = object(&format!("{{{declared}}}"));
-        let posted: Posted = [(format!("field.{evil}"), evil.to_owned())].into_iter().collect();
+        let posted: FormData = [(format!("field.{evil}"), evil.to_owned())].into_iter().collect();
         let html = page(&declared, &posted, &[&format!("output.{evil}: {evil}")]);
         assert!(!html.contains("<script") && !html.contains("<img"), "{html}");
         assert_eq!(html.matches("</textarea>").count(), html.matches("<textarea").count());
@@ -293,7 +293,7 @@ proptest! {
     ) {
         let names = ["field.venue", "field.price", "field.doors", "field.rooms", "column.0.rooms", "column.1.rooms", "column.9.rooms",
             "field.anything", "field.address", "add", "remove", "field.layout"];
-        let posted: Posted = posted.into_iter().map(|(name, text)| (names[name].to_owned(), text)).collect();
+        let posted: FormData = posted.into_iter().map(|(name, text)| (names[name].to_owned(), text)).collect();
         let declared = object(DECLARED);
         let sent = read(&declared, &posted, &clock());
         prop_assert!(json::parse(sent.to_string().as_bytes(), 100).is_ok());

@@ -6,7 +6,7 @@ use crate::Web;
 use crate::visitor::Visitor;
 
 #[derive(Default)]
-pub(super) struct Unsettled {
+pub(super) struct UnsettledCallList {
     pub(super) rows: Vec<Row>,
     pub(super) has_more: bool,
 }
@@ -18,9 +18,9 @@ pub(super) struct Row {
 }
 
 /// Reads the unsettled calls of the visitor's processes, or returns `None` if the shards do not answer.
-pub(super) async fn read(web: &Web, visitor: &Visitor) -> Option<Unsettled> {
+pub(super) async fn read(web: &Web, visitor: &Visitor) -> Option<UnsettledCallList> {
     if !visitor.owns_any() {
-        return Some(Unsettled::default());
+        return Some(UnsettledCallList::default());
     }
     let (steps, has_more) = web.unsettled_calls(&visitor.caller).await?;
     let names = web.names(&visitor.caller.org).await;
@@ -29,5 +29,5 @@ pub(super) async fn read(web: &Web, visitor: &Visitor) -> Option<Unsettled> {
         name: crate::runs::name(&step.run, &names.titles(&step.run.process)),
         calls: step.calls_text(),
     };
-    Some(Unsettled { rows: steps.iter().map(row).collect(), has_more })
+    Some(UnsettledCallList { rows: steps.iter().map(row).collect(), has_more })
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_model::view::Locale;
 use quorate_model::view::allowed::{Allowed, Headline};
-use quorate_model::view::shown::Titled;
+use quorate_model::view::shown::FormatWithTitles;
 use quorate_proto::titles::{NO_TITLES, Titles};
 use quorate_proto::{Case, InboxItem, RunId, WorkItemId};
 
@@ -52,7 +52,7 @@ impl Cases {
         let found = found.ok().and_then(Result::ok).unwrap_or_default();
         let mut summaries = BTreeMap::new();
         for item in approvals {
-            let format = Titled(&visitor.clock, titles.get(&item.process).unwrap_or(&NO_TITLES));
+            let format = FormatWithTitles(&visitor.clock, titles.get(&item.process).unwrap_or(&NO_TITLES));
             let summary = match found.get(&item.id).map(|actions| Allowed::of(actions, &format)) {
                 Some(allowed) if allowed.is_empty() => continue,
                 Some(allowed) => {

@@ -21,7 +21,7 @@ const SEARCH_MAX: usize = 100;
 const SAVED_FOR_S: u64 = 365 * 24 * 3600;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Show {
+pub(super) enum InboxCategory {
     #[default]
     All,
     Approvals,
@@ -31,7 +31,7 @@ pub(super) enum Show {
     Mine,
 }
 
-impl Show {
+impl InboxCategory {
     pub(super) const ALL: [Self; 5] = [Self::All, Self::Approvals, Self::Tasks, Self::FromAgents, Self::Mine];
 
     /// Returns this filter's value in URLs.
@@ -78,7 +78,7 @@ pub(crate) struct Address {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Filter {
-    pub(super) show: Show,
+    pub(super) show: InboxCategory,
     pub(super) search: String,
     /// The process to show, or empty for all.
     pub(super) process: String,
@@ -87,7 +87,7 @@ pub(crate) struct Filter {
 
 impl From<Address> for Filter {
     fn from(address: Address) -> Self {
-        let show = Show::ALL.into_iter().find(|show| show.word() == address.show);
+        let show = InboxCategory::ALL.into_iter().find(|show| show.word() == address.show);
         let order = Order::ALL.into_iter().find(|order| order.word() == address.sort);
         let text = |text: &str| -> String { text.trim().chars().take(SEARCH_MAX).collect() };
         Self {
@@ -99,7 +99,7 @@ impl From<Address> for Filter {
     }
 }
 
-pub(super) struct View {
+pub(super) struct FilterLink {
     pub(super) name: String,
     pub(super) address: String,
     pub(super) is_chosen: bool,
@@ -138,14 +138,14 @@ impl Filter {
     }
 
     /// The link to `show`, with the rest of this filter. `items` are all that the search found, if the page has them all.
-    pub(super) fn view(&self, show: Show, items: Option<&[InboxItem]>, versions: &Versions) -> View {
+    pub(super) fn view(&self, show: InboxCategory, items: Option<&[InboxItem]>, versions: &Versions) -> FilterLink {
         let filter = Self { show, ..self.clone() };
-        View {
+        FilterLink {
             name: show.name().to_owned(),
             address: filter.address(),
             is_chosen: show == self.show,
             count: items.map(|items| items.iter().filter(|item| filter.has(item, versions)).count()),
-            key: Show::ALL.iter().position(|one| *one == show).unwrap_or_default() + 1,
+            key: InboxCategory::ALL.iter().position(|one| *one == show).unwrap_or_default() + 1,
         }
     }
 
@@ -199,14 +199,14 @@ impl SavedFilters {
         self.filters.iter().map(filter).collect::<Vec<_>>().join(".")
     }
 
-    pub(super) fn views(&self, present: &Filter) -> Vec<View> {
-        let view = |(key, filter): (usize, &Filter)| View {
+    pub(super) fn views(&self, present: &Filter) -> Vec<FilterLink> {
+        let view = |(key, filter): (usize, &Filter)| FilterLink {
             name: filter.name(),
             address: filter.address(),
             is_chosen: filter == present,
             count: None,
             key,
         };
-        (Show::ALL.len() + 1..).zip(&self.filters).map(view).collect()
+        (InboxCategory::ALL.len() + 1..).zip(&self.filters).map(view).collect()
     }
 }

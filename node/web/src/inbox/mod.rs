@@ -34,7 +34,7 @@ use serde_json::json;
 use super::Web;
 use super::error::PageError;
 use super::frame::{Frame, Section};
-use super::item::decided::{AfterDecision, Done};
+use super::item::decided::{AfterDecision, DecisionConfirmation};
 use super::lists::Versions;
 use super::next_item::count;
 use super::next_item::{address, urgent};
@@ -43,7 +43,7 @@ use super::visible::visible_html;
 use super::visitor::Visitor;
 
 use cases::Cases;
-use filter::{Address, Filter, SavedFilters, Show, View};
+use filter::{Address, Filter, FilterLink, InboxCategory, SavedFilters};
 use order::Order;
 use row::{Context, Kind, Part, Urgency};
 
@@ -68,16 +68,16 @@ pub(super) fn routes() -> Router<Arc<Web>> {
 struct InboxPage {
     frame: Frame,
     summary: String,
-    done: Option<Done>,
+    done: Option<DecisionConfirmation>,
     filter: Filter,
-    views: Vec<View>,
-    saved: Vec<View>,
+    views: Vec<FilterLink>,
+    saved: Vec<FilterLink>,
     parts: Vec<Part>,
-    unsettled: calls::Unsettled,
+    unsettled: calls::UnsettledCallList,
     proposals: Vec<proposals::Row>,
     questions: Vec<questions::Asked>,
     /// The steps of which the person can approve several items at once.
-    together: Vec<together::Offer>,
+    together: Vec<together::BatchLink>,
     /// All open items, with or without the filter.
     open: String,
     has_items: bool,
@@ -133,7 +133,9 @@ async fn show(
         frame,
         summary: summary(&inbox, clock),
         done: web.done(&visitor.caller, &after).await,
-        views: Show::ALL.map(|show| filter.view(show, is_complete.then_some(inbox.items.as_slice()), &versions)).into(),
+        views: InboxCategory::ALL
+            .map(|show| filter.view(show, is_complete.then_some(inbox.items.as_slice()), &versions))
+            .into(),
         saved,
         parts: Context { versions: &versions, cases: &cases, names: &names, clock, waiting: &waiting, filter: &filter }
             .parts(&shown),

@@ -23,9 +23,9 @@ use super::together_row::{CALL_BYTES_MAX, Row};
 use crate::Web;
 use crate::actions::having_seen_actions;
 use crate::error::PageError;
-use crate::form::Posted;
+use crate::form::FormData;
 use crate::frame::{Frame, Section};
-use crate::item::decided::Closed;
+use crate::item::decided::ClosedWorkItem;
 use crate::item::run::Run;
 use crate::lists::{Versions, with_query};
 use crate::visible::visible_html;
@@ -35,7 +35,7 @@ const ROWS_MAX: usize = 50;
 const AT_ONCE: usize = 8;
 
 /// A link in the inbox.
-pub(super) struct Offer {
+pub(super) struct BatchLink {
     pub(super) address: String,
     pub(super) title: String,
     pub(super) count: usize,
@@ -47,7 +47,7 @@ pub(super) fn offers(
     visitor: &Visitor,
     (items, search): (&[&InboxItem], &str),
     versions: &Versions,
-) -> Result<Vec<Offer>, PageError> {
+) -> Result<Vec<BatchLink>, PageError> {
     let has_level = web.api.check_level(FeatureLevels::FOLLOW_UP).is_ok();
     let mut counts = BTreeMap::new();
     for item in items.iter().filter(|item| has_level && Kind::of(item, versions) == Kind::Approval) {
@@ -59,7 +59,7 @@ pub(super) fn offers(
             bindings::rules(catalog, &visitor.caller.org, process)?.map(|row| row.rules.controls).unwrap_or_default();
         if !controls.one_by_one.contains(step) {
             let title = format!("{} · {}", controls.titles.step(step), controls.titles.process(process));
-            offers.push(Offer {
+            offers.push(BatchLink {
                 address: with_query("/approvals", [("process", &**process), ("step", &**step), ("q", search)]),
                 title,
                 count,
@@ -109,7 +109,7 @@ pub(super) async fn show(
 }
 
 /// The row of an item, or `None` if the item is no open approval of the step.
-type Found = Result<Option<Row>, PageError>;
+type RowResult = Result<Option<Row>, PageError>;
 
 async fn read_rows(
     web: &Web,
@@ -117,9 +117,9 @@ async fn read_rows(
     names: &Names,
     target: &Target,
     ids: Vec<WorkItemId>,
-) -> Vec<(WorkItemId, Found)> {
+) -> Vec<(WorkItemId, RowResult)> {
     let reads = stream::iter(ids.clone()).map(|id| Row::read(web, visitor, names, target, id));
-    let mut rows: Vec<Found> = reads.buffered(AT_ONCE).collect().await;
+    let mut rows: Vec<RowResult> = reads.buffered(AT_ONCE).collect().await;
     let open: Vec<_> = rows.iter().flatten().flatten().map(|row| row.id).collect();
     let actions = web.allowed_by(&visitor.caller, open, CALL_BYTES_MAX).await.unwrap_or_default();
     for row in rows.iter_mut().flatten().flatten() {
@@ -196,7 +196,7 @@ pub(super) async fn approve(
     Query(target): Query<Target>,
     Form(pairs): Form<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
-    let posted: Posted = pairs.into_iter().collect();
+    let posted: FormData = pairs.into_iter().collect();
     let picks = posted.all("pick").iter().filter_map(|pick| pick.split_once(' '));
     let picks: BTreeMap<WorkItemId, String> =
         picks.filter_map(|(id, seen)| Some((id.parse().ok()?, seen.to_owned()))).collect();
@@ -228,7 +228,7 @@ impl Batch<'_> {
     async fn approve(
         &self,
         id: WorkItemId,
-        row: Found,
+        row: RowResult,
         snapshot: String,
     ) -> Result<Option<(WorkItemId, String, String)>, PageError> {
         let Self { web, visitor, count, .. } = *self;
@@ -237,7 +237,7 @@ impl Batch<'_> {
             let Some(row) = row? else {
                 name = Run::read(web, &visitor.caller, &name).await?.name();
                 // A double click.
-                let is_own = Closed::read(web, &visitor.caller, &item)
+                let is_own = ClosedWorkItem::read(web, &visitor.caller, &item)
                     .await?
                     .is_some_and(|it| it.is_by(&visitor.caller, Some("approved")));
                 return if is_own { Ok(()) } else { Err(PageError::refused("conflict", "It is no longer open.")) };

@@ -18,7 +18,7 @@ use crate::backend::read_view;
 use crate::error::PageError;
 use crate::item::objections::objections;
 use crate::item::run::Run;
-use crate::item::take::Standing;
+use crate::item::take::DecisionEligibility;
 use crate::time::Clock;
 use crate::visitor::Visitor;
 
@@ -66,7 +66,7 @@ impl Row {
             run.item(&id.to_string()).filter(|item| item.view.step_id == target.step && item.view.kind == "approve");
         let Some(item) = item.filter(|_| run.view.run.process == target.process) else { return Ok(None) };
         // In this order, an answer that closes a question is in the journal.
-        let standing = Standing::read(web, visitor, id.run, &item).await?;
+        let standing = DecisionEligibility::read(web, visitor, id.run, &item).await?;
         let journal = web.api.last_changes(caller, id.run, None).await?;
         let changes: Vec<Change> = journal.changes.iter().map(read_view).collect::<Result<_, _>>()?;
         let story = Story::new(&run.view, &changes, Wording { name: &str::to_owned, time: clock });

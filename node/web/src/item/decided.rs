@@ -29,7 +29,7 @@ pub(crate) struct AfterDecision {
 }
 
 /// What a person has just done: “You approved Northwind. Outcome: onboarded”.
-pub(crate) struct Done {
+pub(crate) struct DecisionConfirmation {
     pub(crate) act: String,
     pub(crate) name: String,
     /// What happened after the decision. Empty if that is not known.
@@ -37,9 +37,9 @@ pub(crate) struct Done {
 }
 
 /// How a work item was closed.
-pub(crate) struct Closed(ClosedItem);
+pub(crate) struct ClosedWorkItem(ClosedItem);
 
-impl Closed {
+impl ClosedWorkItem {
     /// Reads a closed work item. Returns `None` if it is open, or there is no such item.
     pub(crate) async fn read(web: &Web, caller: &Caller, item: &str) -> Result<Option<Self>, PageError> {
         web.api.closed_item(caller, item).await?.map(|closed| read_view(&closed).map(Self)).transpose()
@@ -105,22 +105,22 @@ impl Closed {
 
 impl Web {
     /// What the caller has just decided. `None` if another person closed the item, or the server cannot tell now.
-    pub(crate) async fn done(&self, caller: &Caller, after: &AfterDecision) -> Option<Done> {
+    pub(crate) async fn done(&self, caller: &Caller, after: &AfterDecision) -> Option<DecisionConfirmation> {
         let item = after.decided.as_deref()?;
         let id: WorkItemId = item.parse().ok()?;
-        let closed = Closed::read(self, caller, item).await.ok()??;
+        let closed = ClosedWorkItem::read(self, caller, item).await.ok()??;
         if closed.0.by != caller.id {
             return None;
         }
         let run = Run::read(self, caller, &id.run.to_string()).await.ok()?;
         let (act, then) = closed.act(&run);
-        Some(Done { act: act.to_owned(), name: run.name(), then })
+        Some(DecisionConfirmation { act: act.to_owned(), name: run.name(), then })
     }
 }
 
 #[derive(Template)]
 #[template(path = "decided.html")]
-struct Decided {
+struct DecidedPage {
     frame: Frame,
     run: String,
     /// Who decided: “You” or the person's name.
@@ -149,7 +149,7 @@ pub(crate) async fn page(
     item: &str,
     unused_note: Option<&str>,
 ) -> Result<Response, PageError> {
-    let closed = Closed::read(web, &visitor.caller, item).await?;
+    let closed = ClosedWorkItem::read(web, &visitor.caller, item).await?;
     let closed = closed.ok_or_else(|| PageError::not_found("This run has no such item."))?;
     let name = web.names(&visitor.caller.org).await.of(&closed.0.by);
     let (who, has) = if closed.0.by == visitor.caller.id { ("You", "have") } else { (name.as_str(), "has") };
@@ -162,7 +162,7 @@ pub(crate) async fn page(
     let (act, then) = closed.act(run);
     let at = agentprocess::time::Timestamp::parse(closed.0.at.as_str());
     let id = item.parse::<WorkItemId>().map_err(|_| PageError::not_found("This run has no such item."))?;
-    let page = Decided {
+    let page = DecidedPage {
         actions: CallList::of_run(web, visitor, id.run, Some(id.number)).await?,
         frame: visitor.frame(&heading, Section::Inbox),
         run: run.view.run.id.clone(),

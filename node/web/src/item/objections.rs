@@ -4,7 +4,7 @@ use quorate_model::view::{Change, EventKind};
 use quorate_service::api::Names;
 use sha2::{Digest, Sha256};
 
-use super::take::Standing;
+use super::take::DecisionEligibility;
 
 pub(crate) struct Objection {
     /// The objection's heading, such as “Mira has asked to stop this run.”
@@ -25,7 +25,7 @@ impl Objection {
 /// The request to stop, and then the comments and answers of others than `reader`, oldest first. Comments count unless a person has
 /// decided something between them and the opening of the step's work item. `changes` are the latest ones of the run.
 pub(crate) fn objections(
-    standing: &Standing,
+    standing: &DecisionEligibility,
     changes: &[Change],
     step: &str,
     reader: &str,

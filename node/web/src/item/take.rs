@@ -18,7 +18,7 @@ use crate::error::PageError;
 use crate::visitor::Visitor;
 
 /// The shard decides again when the visitor acts.
-pub(crate) struct Standing {
+pub(crate) struct DecisionEligibility {
     pub(crate) can_decide: bool,
     /// Why the visitor cannot decide, although the item is assigned to them.
     pub(crate) obstacle: Option<String>,
@@ -36,7 +36,7 @@ pub(crate) struct Standing {
     pub(crate) releases_to: Option<String>,
 }
 
-impl Standing {
+impl DecisionEligibility {
     pub(crate) async fn read(web: &Web, visitor: &Visitor, run: RunId, item: &Item) -> Result<Self, Refusal> {
         let mut run: FoundRun = typed(&web.api.find_run(&visitor.caller, run).await?)?;
         let rules = run.item_rules.remove(&item.view.id).unwrap_or_default();

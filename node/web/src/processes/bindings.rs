@@ -86,7 +86,7 @@ pub(super) fn chosen(form: &BTreeMap<String, String>) -> BTreeMap<String, String
 /// What still goes to the former groups after roles were bound anew.
 #[derive(Template)]
 #[template(path = "rebound.html")]
-struct Rebound {
+struct RolesChangedPage {
     frame: Frame,
     name: String,
     work: Vec<OpenWork>,
@@ -112,7 +112,7 @@ struct OtherVersion {
     to: String,
 }
 
-impl Rebound {
+impl RolesChangedPage {
     async fn add(
         &mut self,
         web: &Web,
@@ -175,7 +175,7 @@ pub(super) async fn bind(
         .await?;
     let frame = visitor.frame("The groups are saved", Section::Processes);
     let mut page =
-        Rebound { frame, name: name.clone(), work: Vec::new(), versions: Vec::new(), request: new_request() };
+        RolesChangedPage { frame, name: name.clone(), work: Vec::new(), versions: Vec::new(), request: new_request() };
     if web.api.check_repair_level().is_ok() {
         let others = read::versions(&catalog(&web).await?, &visitor.caller.org, &name, None, VERSIONS_MAX);
         let others = others.map_err(|fatal| damaged(&fatal))?;

@@ -127,7 +127,7 @@ impl Changes {
     fn ways(&mut self, (old, before): (&Process, usize), (new, now): (&Process, usize)) {
         let (mut old, mut new) = (ways(old, &NO_TITLES, before), ways(new, &NO_TITLES, now));
         // A finish that was renamed, or a step that moved, changes no way to it.
-        let is_same = |a: &super::steps::Way, b: &super::steps::Way| a.case == b.case && a.step == b.step;
+        let is_same = |a: &super::steps::StepRoute, b: &super::steps::StepRoute| a.case == b.case && a.step == b.step;
         new.retain(|way| match old.iter().position(|before| is_same(before, way)) {
             Some(at) => {
                 old.remove(at);

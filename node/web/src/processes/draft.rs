@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use quorate_model::admin::{Draft, ErrorDetails, PublishRequest};
 use quorate_model::bindings::{WritingTools, sentences};
-use quorate_model::view::shown::Titled;
+use quorate_model::view::shown::FormatWithTitles;
 use quorate_service::operations::DraftPreview;
 use quorate_statemachine::catalog::read;
 use serde_json::json;
@@ -113,7 +113,7 @@ async fn page(
         lines: if latest.is_some() { difference(&source, &row.draft.source) } else { Vec::new() },
         maps: Maps::new(process, None, controls, titles, Some(&writes)),
         writes,
-        actions: sentences::actions(&controls.tools, &Titled(&visitor.clock, titles)),
+        actions: sentences::actions(&controls.tools, &FormatWithTitles(&visitor.clock, titles)),
         has_issues: draft.bindings.as_ref().is_some_and(|bindings| !bindings.issues.is_empty()),
         has_triggers,
         draft,

@@ -23,13 +23,13 @@ use super::catalogue::dismiss_draft;
 use super::editor_rules::Rules;
 use super::examples::{self, Example};
 use super::import::import_draft;
-use super::origin::{Opened, Origin, SUGGESTION};
+use super::origin::{OpenedDocument, Origin, SUGGESTION};
 use super::reference::{self, Heading};
 use super::rehearsal::{self, Panel};
 use super::{Maps, bindings_file, new_request, refused, words, writing_tools};
 use crate::Web;
 use crate::error::PageError;
-use crate::form::{Posted, people_list};
+use crate::form::{FormData, people_list};
 use crate::frame::{Frame, Section, html};
 use crate::visitor::Visitor;
 
@@ -90,7 +90,7 @@ pub(super) async fn show(
     Query(origin): Query<Origin>,
     visitor: Visitor,
 ) -> Result<Response, PageError> {
-    let Some(Opened { name, text, rules }) = origin.open(&web, &visitor).await? else {
+    let Some(OpenedDocument { name, text, rules }) = origin.open(&web, &visitor).await? else {
         return Ok(html(&ExamplesPage { frame: visitor.frame(TITLE, Section::Processes), examples: examples::all() }));
     };
     let posted = [("origin".to_owned(), name), ("text".to_owned(), text)].into_iter().collect();
@@ -104,7 +104,7 @@ pub(super) async fn send(
     visitor: Visitor,
     Form(pairs): Form<Vec<(String, String)>>,
 ) -> Response {
-    let posted: Posted = pairs.into_iter().collect();
+    let posted: FormData = pairs.into_iter().collect();
     let mut rules = Rules::of_form(&posted);
     let problem = match posted.one("do") {
         Some("download") => {
@@ -141,7 +141,7 @@ pub(super) async fn send(
 }
 
 /// Returns the name of the process.
-async fn save_draft(web: &Web, visitor: &Visitor, posted: &Posted, rules: &Rules) -> Result<String, PageError> {
+async fn save_draft(web: &Web, visitor: &Visitor, posted: &FormData, rules: &Rules) -> Result<String, PageError> {
     let source = text(posted);
     let bindings = rules.to_import(web, visitor, &process_name(&source)?).await?;
     // After Back, the same form can be sent again, and must replace the draft again.
@@ -168,7 +168,7 @@ fn process_name(source: &str) -> Result<String, PageError> {
 }
 
 /// Browsers send the line ends of a text field as CR LF.
-fn text(posted: &Posted) -> String {
+fn text(posted: &FormData) -> String {
     posted.one("text").unwrap_or_default().replace("\r\n", "\n")
 }
 
@@ -182,11 +182,11 @@ struct Request {
     operations: Arc<Operations>,
     viewer: Option<Viewer>,
     visitor: Visitor,
-    posted: Posted,
+    posted: FormData,
     now: Timestamp,
 }
 
-async fn page(web: &Web, visitor: Visitor, posted: Posted, rules: Rules) -> Editor {
+async fn page(web: &Web, visitor: Visitor, posted: FormData, rules: Rules) -> Editor {
     let org = visitor.caller.org.clone();
     let unchecked = Editor::new(&visitor, &posted, rules.clone());
     let viewer = if rules.is_blank() { None } else { visitor.viewer().await.ok() };
@@ -196,7 +196,7 @@ async fn page(web: &Web, visitor: Visitor, posted: Posted, rules: Rules) -> Edit
 }
 
 impl Editor {
-    fn new(visitor: &Visitor, posted: &Posted, rules: Rules) -> Self {
+    fn new(visitor: &Visitor, posted: &FormData, rules: Rules) -> Self {
         let field = |name: &str| posted.one(name).unwrap_or_default().to_owned();
         Self {
             frame: visitor.frame(TITLE, Section::Processes),

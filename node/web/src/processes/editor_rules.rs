@@ -15,7 +15,7 @@ use quorate_statemachine::catalog::bindings;
 use super::refused;
 use crate::Web;
 use crate::error::PageError;
-use crate::form::Posted;
+use crate::form::FormData;
 use crate::visitor::Visitor;
 
 #[derive(Clone, Default)]
@@ -45,7 +45,7 @@ impl Rules {
         Ok(Self { text, original, seen_number: Some(row.number), are_hidden: false })
     }
 
-    pub(super) fn of_form(posted: &Posted) -> Self {
+    pub(super) fn of_form(posted: &FormData) -> Self {
         Self {
             text: posted.one("bindings").unwrap_or_default().replace("\r\n", "\n"),
             original: posted.one("original").unwrap_or_default().to_owned(),

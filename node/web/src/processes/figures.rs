@@ -41,9 +41,9 @@ pub(super) fn routes() -> Router<Arc<Web>> {
         .route("/processes/{name}/figures/runs", get(runs))
 }
 
-type Given<T> = Result<Query<T>, QueryRejection>;
+type QueryResult<T> = Result<Query<T>, QueryRejection>;
 
-fn parameters<T>(given: Given<T>) -> Result<T, PageError> {
+fn parameters<T>(given: QueryResult<T>) -> Result<T, PageError> {
     given.map(|Query(query)| query).map_err(|error| invalid(vec![error.body_text()]).into())
 }
 
@@ -151,7 +151,7 @@ async fn read(
     web: &Web,
     visitor: &Visitor,
     name: &str,
-    query: Given<FiguresQuery>,
+    query: QueryResult<FiguresQuery>,
 ) -> Result<ProcessFigures, PageError> {
     let query = parameters(query)?;
     Ok(web.api.figures(&visitor.caller, name, &query).await?)
@@ -161,7 +161,7 @@ async fn export_csv(
     State(web): State<Arc<Web>>,
     Path(name): Path<String>,
     visitor: Visitor,
-    query: Given<FiguresQuery>,
+    query: QueryResult<FiguresQuery>,
 ) -> Result<Response, PageError> {
     let figures = read(&web, &visitor, &name, query).await?;
     Ok(download(&figures, "csv", "text/csv; charset=utf-8", csv(&figures)))
@@ -171,7 +171,7 @@ async fn export_json(
     State(web): State<Arc<Web>>,
     Path(name): Path<String>,
     visitor: Visitor,
-    query: Given<FiguresQuery>,
+    query: QueryResult<FiguresQuery>,
 ) -> Result<Response, PageError> {
     let figures = read(&web, &visitor, &name, query).await?;
     let text = serde_json::to_string_pretty(&figures).map_err(|error| PageError::internal(&error.to_string()))?;
@@ -208,7 +208,7 @@ async fn runs(
     State(web): State<Arc<Web>>,
     Path(name): Path<String>,
     visitor: Visitor,
-    query: Given<FigureRunsQuery>,
+    query: QueryResult<FigureRunsQuery>,
 ) -> Result<Response, PageError> {
     let query = parameters(query)?;
     let row = version(&catalog(&web).await?, &visitor, &name, query.version)?;

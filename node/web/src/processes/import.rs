@@ -57,7 +57,7 @@ pub(super) async fn show(visitor: Visitor) -> Result<Response, PageError> {
 
 /// The fields of the form. A chosen file counts more than the text.
 #[derive(Default)]
-struct Sent {
+struct ImportForm {
     request: String,
     text: String,
     file: Vec<u8>,
@@ -71,7 +71,7 @@ pub(super) async fn import(
     form: Multipart,
 ) -> Result<Response, PageError> {
     visitor.publisher().await?;
-    let Sent { request, text, file, bindings, bindings_file } = read(form).await?;
+    let ImportForm { request, text, file, bindings, bindings_file } = read(form).await?;
     // Browsers send the line ends of a text field as CR LF.
     let file = if file.is_empty() { text.replace("\r\n", "\n").into_bytes() } else { file };
     let issues = read_process(None, &file).err().unwrap_or_default();
@@ -113,11 +113,11 @@ pub(super) async fn import_draft(
     .await
 }
 
-async fn read(mut form: Multipart) -> Result<Sent, PageError> {
+async fn read(mut form: Multipart) -> Result<ImportForm, PageError> {
     let unreadable = |error: MultipartError| {
         refused(Code::Invalid, &format!("The file could not be read: {}. It may be too large.", error.body_text()))
     };
-    let mut sent = Sent::default();
+    let mut sent = ImportForm::default();
     while let Some(field) = form.next_field().await.map_err(unreadable)? {
         let name = field.name().unwrap_or_default().to_owned();
         let bytes = field.bytes().await.map_err(unreadable)?;

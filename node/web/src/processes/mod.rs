@@ -38,7 +38,7 @@ use axum::extract::DefaultBodyLimit;
 use axum::routing::{get, post};
 use quorate_model::admin::ErrorDetails;
 use quorate_model::bindings::{WritingTools, map_notes};
-use quorate_model::view::shown::Titled;
+use quorate_model::view::shown::FormatWithTitles;
 use quorate_proto::Code;
 use quorate_proto::bindings::{Access, Principal};
 use quorate_proto::controls::Controls;
@@ -158,7 +158,7 @@ impl Maps {
 
 /// Returns the data of the template `writing_tools.html`.
 fn writing_tools(process: &Process, rules: &Controls, visitor: &Visitor) -> WritingTools {
-    WritingTools::of(process, rules, &Titled(&visitor.clock, &rules.titles))
+    WritingTools::of(process, rules, &FormatWithTitles(&visitor.clock, &rules.titles))
 }
 
 /// The id of the change that a form makes.

@@ -25,7 +25,7 @@ pub(super) struct Origin {
     by: Option<String>,
 }
 
-pub(super) struct Opened {
+pub(super) struct OpenedDocument {
     /// The origin's name, such as `example/order-check`.
     pub(super) name: String,
     pub(super) text: String,
@@ -34,18 +34,22 @@ pub(super) struct Opened {
 
 impl Origin {
     /// Loads the example, process or draft that the URL names. `None` if it names none.
-    pub(super) async fn open(self, web: &Web, visitor: &Visitor) -> Result<Option<Opened>, PageError> {
+    pub(super) async fn open(self, web: &Web, visitor: &Visitor) -> Result<Option<OpenedDocument>, PageError> {
         let org = &visitor.caller.org;
         let missing = || PageError::not_found("There is no example, process or draft with this name.");
         let opened = if let Some(name) = self.example {
             let example = examples::all().iter().find(|example| example.name == name).ok_or_else(missing)?;
             let rules = Rules::with_text(example.rules.clone());
-            Opened { name: format!("example/{name}"), text: example.source.to_owned(), rules }
+            OpenedDocument { name: format!("example/{name}"), text: example.source.to_owned(), rules }
         } else if let Some(name) = self.process {
             let catalog = catalog(web).await?;
             let number = version(&catalog, visitor, &name, self.version)?.number;
             let text = read::source(&catalog, org, &name, number)?.ok_or_else(missing)?;
-            Opened { name: format!("process/{name}"), text, rules: Rules::of_process(&catalog, visitor, &name).await? }
+            OpenedDocument {
+                name: format!("process/{name}"),
+                text,
+                rules: Rules::of_process(&catalog, visitor, &name).await?,
+            }
         } else if let Some(name) = self.draft {
             visitor.viewer().await?.check(&name)?;
             let catalog = catalog(web).await?;
@@ -54,7 +58,7 @@ impl Origin {
             if let Some(own) = bindings::of_draft(&catalog, org, &name)? {
                 rules.text = own.text;
             }
-            Opened { name: format!("draft/{name}"), text, rules }
+            OpenedDocument { name: format!("draft/{name}"), text, rules }
         } else if let Some((name, by)) = self.suggestion.zip(self.by) {
             visitor.viewer().await?.check(&name)?;
             let catalog = catalog(web).await?;
@@ -64,7 +68,7 @@ impl Origin {
                 Some(SuggestedBindings::Of(original)) => Rules::of_process(&catalog, visitor, &original).await?,
                 None => Rules::of_process(&catalog, visitor, &name).await?,
             };
-            Opened { name: format!("{SUGGESTION}{name}/{by}"), text, rules }
+            OpenedDocument { name: format!("{SUGGESTION}{name}/{by}"), text, rules }
         } else {
             return Ok(None);
         };

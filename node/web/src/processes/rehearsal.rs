@@ -8,17 +8,17 @@ use quorate_model::rehearsal::{Move, MoveKind, ProposedCall, RefusedMove, Turn};
 use quorate_model::view::RunData;
 use quorate_model::view::instruction::Values;
 use quorate_proto::controls::Controls;
-use quorate_service::rehearsal::{IsLate, Rehearsed, rehearse};
+use quorate_service::rehearsal::{IsLate, RehearsalResult, rehearse};
 use quorate_statemachine::store::Fatal;
 
 use super::words::title;
-use crate::form::{self, Field, Posted};
+use crate::form::{self, Field, FormData};
 use crate::prose::with_values;
 use crate::runs::marks::marks;
 use crate::time::{Clock, Moment};
 use crate::visitor::Visitor;
 
-pub(super) struct Played {
+pub(super) struct PlayedRehearsal {
     /// The moves as JSON. Those that do not fit the text stay until the next move, since the author may still be typing.
     pub(super) moves: String,
     pub(super) marks: Option<RunMarks>,
@@ -75,9 +75,9 @@ pub(super) fn play(
     document: &Document,
     rules: &Controls,
     (moves, played): (&str, usize),
-    (visitor, posted): (&Visitor, &Posted),
+    (visitor, posted): (&Visitor, &FormData),
     (now, is_late): (Timestamp, IsLate<'_>),
-) -> Result<Played, Fatal> {
+) -> Result<PlayedRehearsal, Fatal> {
     let mut moves: Vec<Move> = serde_json::from_str(moves).unwrap_or_default();
     let (button, step) = (posted.one("do").unwrap_or_default(), posted.one("turn").unwrap_or_default());
     let mut keeps_values = !matches!(button, "undo" | "restart") && posted.one("choose").is_none();
@@ -111,7 +111,7 @@ pub(super) fn play(
         refusal = (!issues.is_empty()).then(|| ("The move was not played".to_owned(), issues.clone()));
     }
     let turn = find(&state, posted.one("choose").unwrap_or(step)).or(state.report.turns.first());
-    let nothing = Posted::default();
+    let nothing = FormData::default();
     let typed = if keeps_values && shown.is_some() { posted } else { &nothing };
     let others = state.report.turns.iter().filter_map(|other| other.step.as_deref());
     let others = others.filter(|id| turn.and_then(|turn| turn.step.as_deref()) != Some(*id));
@@ -127,21 +127,21 @@ pub(super) fn play(
         others: others.map(|id| (id.to_owned(), title(id))).collect(),
         data: state.run.as_ref().map(|(view, _)| data(&view.data, clock)).unwrap_or_default(),
     };
-    Ok(Played {
+    Ok(PlayedRehearsal {
         moves: serde_json::to_string(&moves).map_err(|error| Fatal(error.to_string()))?,
         marks: state.run.as_ref().map(|(view, changes)| marks(&document.process, view, changes)),
         panel,
     })
 }
 
-fn find<'a>(state: &'a Rehearsed, step: &str) -> Option<&'a Turn> {
+fn find<'a>(state: &'a RehearsalResult, step: &str) -> Option<&'a Turn> {
     state.report.turns.iter().find(|turn| turn.step.as_deref().unwrap_or_default() == step)
 }
 
 fn read_move(
     turn: &Turn,
     kind: MoveKind,
-    (visitor, posted): (&Visitor, &Posted),
+    (visitor, posted): (&Visitor, &FormData),
     now: Timestamp,
 ) -> Result<Move, String> {
     let text = |name: &str| posted.filled(name).map(|text| text.replace("\r\n", "\n"));
@@ -164,7 +164,7 @@ fn calls_field(index: usize) -> String {
 }
 
 impl TurnForm {
-    fn new(turn: &Turn, (visitor, typed): (&Visitor, &Posted), issues: &[String], values: Values<'_>) -> Self {
+    fn new(turn: &Turn, (visitor, typed): (&Visitor, &FormData), issues: &[String], values: Values<'_>) -> Self {
         let prefix = match (&turn.step, &turn.event) {
             (None, _) => "inputs",
             (Some(_), Some(_)) => "event",
@@ -187,7 +187,7 @@ impl TurnForm {
     }
 }
 
-fn choices(turn: &Turn, typed: &Posted, values: Values<'_>) -> Vec<ChoiceField> {
+fn choices(turn: &Turn, typed: &FormData, values: Values<'_>) -> Vec<ChoiceField> {
     let routes = turn.routes.iter().map(|route| {
         let when = route.when.as_ref().map(|when| format!(": {}", values.plain(when))).unwrap_or_default();
         (route.to.clone(), format!("{}{when}", title(&route.to)))
@@ -203,7 +203,7 @@ fn choices(turn: &Turn, typed: &Posted, values: Values<'_>) -> Vec<ChoiceField> 
 }
 
 /// Texts that decide nothing are filled in, so that an author types only the values of the process.
-fn texts(turn: &Turn, typed: &Posted) -> Vec<TextField> {
+fn texts(turn: &Turn, typed: &FormData) -> Vec<TextField> {
     let all = [
         (!turn.routes.is_empty(), "reason", "Why this next step", "It fits this case."),
         (turn.needs("file"), "file", "Name of a file as evidence (nothing is uploaded)", "report.pdf"),

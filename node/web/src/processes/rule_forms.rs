@@ -9,18 +9,18 @@ use quorate_proto::bindings::{Bindings, Principal, RunRules, SCHEDULED, Schedule
 use quorate_proto::condition::{Comparison, Condition, Relation};
 use quorate_proto::controls::Need;
 
-use crate::form::{self, Posted};
+use crate::form::{self, FormData};
 use crate::time::Clock;
 
 /// A field that a gate can compare.
-pub(super) struct Comparable {
+pub(super) struct ComparableField {
     pub(super) path: String,
     pub(super) title: String,
     kind: FieldType,
     unit: Option<String>,
 }
 
-pub(super) fn comparable(process: &Process, clock: &Clock) -> Vec<Comparable> {
+pub(super) fn comparable(process: &Process, clock: &Clock) -> Vec<ComparableField> {
     let outputs = process.steps.iter().filter_map(|step| Some((Some(&step.id), &step.work()?.output)));
     let mut all = Vec::new();
     for (step, fields) in [(None, &process.inputs)].into_iter().chain(outputs) {
@@ -32,10 +32,10 @@ pub(super) fn comparable(process: &Process, clock: &Clock) -> Vec<Comparable> {
             let unit = clock.titles.units.get(&field.name).cloned();
             let (name, title) = (&field.name, clock.titles.field(&field.name));
             all.push(match step {
-                None => Comparable { path: format!("inputs.{name}"), title, kind, unit },
+                None => ComparableField { path: format!("inputs.{name}"), title, kind, unit },
                 Some(step) => {
                     let title = format!("{title}, from {}", clock.titles.step(step));
-                    Comparable { path: format!("steps.{step}.output.{name}"), title, kind, unit }
+                    ComparableField { path: format!("steps.{step}.output.{name}"), title, kind, unit }
                 }
             });
         }
@@ -44,7 +44,7 @@ pub(super) fn comparable(process: &Process, clock: &Clock) -> Vec<Comparable> {
 }
 
 /// What the forms for rights and approvals send if nobody changes them. Only the form that was `sent` keeps its answers.
-pub(super) fn filled(rules: &RunRules, sent: &Posted) -> Posted {
+pub(super) fn filled(rules: &RunRules, sent: &FormData) -> FormData {
     let mut form = sent.clone();
     let access = &rules.access;
     if sent.one("edit") != Some("rights") {
@@ -73,7 +73,7 @@ pub(super) fn filled(rules: &RunRules, sent: &Posted) -> Posted {
 }
 
 /// An error says what to correct.
-pub(super) fn apply(bindings: &mut Bindings, process: &Process, sent: &Posted, clock: &Clock) -> Result<(), String> {
+pub(super) fn apply(bindings: &mut Bindings, process: &Process, sent: &FormData, clock: &Clock) -> Result<(), String> {
     let one = |name| sent.one(name).unwrap_or_default();
     match one("edit") {
         "rights" => set_rights(&mut bindings.rules, process, sent)?,
@@ -129,7 +129,7 @@ fn replace_steps(steps: &mut BTreeSet<String>, process: &Process, chosen: &[Stri
     steps.extend(chosen.iter().cloned());
 }
 
-fn set_rights(rules: &mut RunRules, process: &Process, sent: &Posted) -> Result<(), String> {
+fn set_rights(rules: &mut RunRules, process: &Process, sent: &FormData) -> Result<(), String> {
     let list = |name: &str| -> Result<BTreeSet<Principal>, String> {
         let lines = sent.one(name).unwrap_or_default().lines().map(str::trim).filter(|line| !line.is_empty());
         let plain = if name == "agents" { Principal::Agent } else { Principal::Group };
@@ -156,7 +156,7 @@ fn set_rights(rules: &mut RunRules, process: &Process, sent: &Posted) -> Result<
     Ok(())
 }
 
-fn set_approvals(rules: &mut RunRules, process: &Process, sent: &Posted) {
+fn set_approvals(rules: &mut RunRules, process: &Process, sent: &FormData) {
     for step in process.steps.iter().filter(|step| step.kind_name() == "approve") {
         let mut rule = rules.four_eyes.get(&step.id).cloned().unwrap_or_default();
         rule.requester = sent.all("requester").contains(&step.id);
@@ -168,7 +168,7 @@ fn set_approvals(rules: &mut RunRules, process: &Process, sent: &Posted) {
     replace_steps(&mut rules.controls.one_by_one, process, sent.all("one_by_one"));
 }
 
-fn condition(process: &Process, sent: &Posted, clock: &Clock) -> Result<Condition, String> {
+fn condition(process: &Process, sent: &FormData, clock: &Clock) -> Result<Condition, String> {
     let (path, typed) = match (sent.filled("path"), sent.filled("limit")) {
         (None, None) => return Ok(Condition::default()),
         (None, Some(_)) => return Err("Choose the field to compare, or clear the value.".to_owned()),
@@ -188,7 +188,7 @@ fn condition(process: &Process, sent: &Posted, clock: &Clock) -> Result<Conditio
 }
 
 /// Builds a schedule from the form, and returns it with a name for its kind.
-fn schedule(process: &Process, sent: &Posted, clock: &Clock) -> Result<(&'static str, Schedule), String> {
+fn schedule(process: &Process, sent: &FormData, clock: &Clock) -> Result<(&'static str, Schedule), String> {
     let time: jiff::civil::Time =
         sent.one("time").unwrap_or_default().trim().parse().map_err(|_| "Enter a time, such as 06:00.")?;
     let (kind, days) = match sent.one("days").unwrap_or_default().split_once(' ') {

@@ -19,11 +19,11 @@ use quorate_service::operations::PresentBindings;
 use quorate_statemachine::catalog::read::VersionRow;
 use serde_json::json;
 
-use super::rule_forms::{self, Comparable};
+use super::rule_forms::{self, ComparableField};
 use super::{Head, new_request};
 use crate::Web;
 use crate::error::PageError;
-use crate::form::{self, Field, Posted};
+use crate::form::{self, Field, FormData};
 use crate::frame::{Frame, Section, html};
 use crate::lists::person_named;
 use crate::visitor::Visitor;
@@ -58,7 +58,7 @@ struct Page {
     waiting: Choices,
     approvals: Choices,
     steps: Choices,
-    comparable: Vec<Comparable>,
+    comparable: Vec<ComparableField>,
     relations: Choices,
     days: Choices,
     inputs: Vec<Field>,
@@ -67,7 +67,7 @@ struct Page {
     zone: String,
     /// The list of people to pick from, as safe HTML.
     people: String,
-    form: Posted,
+    form: FormData,
     issues: Vec<String>,
     preview: Option<Preview>,
 }
@@ -98,7 +98,7 @@ impl Page {
         self.has(&format!("approvers_of.{step}"), other)
     }
 
-    async fn new(web: &Web, visitor: &Visitor, present: &PresentBindings, row: &VersionRow, sent: &Posted) -> Self {
+    async fn new(web: &Web, visitor: &Visitor, present: &PresentBindings, row: &VersionRow, sent: &FormData) -> Self {
         let (clock, bindings) = (&visitor.clock, &present.file.bindings);
         let (titles, process) = (&clock.titles, &row.process);
         let steps = |has: fn(&Step) -> bool| {
@@ -182,7 +182,7 @@ pub(super) async fn show(
 ) -> Result<Response, PageError> {
     let (present, row) = present(&web, &visitor, &name).await?;
     let is_saved = query.iter().any(|(name, _)| name == "saved");
-    Ok(html(&Page { is_saved, ..Page::new(&web, &visitor, &present, &row, &Posted::default()).await }))
+    Ok(html(&Page { is_saved, ..Page::new(&web, &visitor, &present, &row, &FormData::default()).await }))
 }
 
 pub(super) async fn send(
@@ -196,7 +196,7 @@ pub(super) async fn send(
     for (_, list) in answers.iter_mut().filter(|(name, _)| ["owners", "starters", "readers"].contains(&&**name)) {
         *list = with_addresses(&web, &visitor, list).await;
     }
-    let sent: Posted = answers.iter().cloned().collect();
+    let sent: FormData = answers.iter().cloned().collect();
     let mut page = Page::new(&web, &visitor, &present, &row, &sent).await;
     if sent.changes_rows() {
         return Ok(html(&page));
@@ -245,7 +245,7 @@ pub(super) async fn send(
 }
 
 /// The sentences that a preview compares. One changed number is hard to find in the paragraph of a whole rule.
-fn compared(bindings: &Bindings, sent: &Posted, visitor: &Visitor) -> Vec<String> {
+fn compared(bindings: &Bindings, sent: &FormData, visitor: &Visitor) -> Vec<String> {
     if sent.one("edit") != Some("threshold") {
         return sentences::all(bindings, &visitor.clock);
     }

@@ -59,11 +59,11 @@ struct ProcessPage {
     /// The process's body, as safe HTML.
     body: String,
     /// The management controls, shown to operators at the latest version.
-    manage: Option<Manage>,
+    manage: Option<OwnerActions>,
 }
 
 /// What operators and owners can change.
-struct Manage {
+struct OwnerActions {
     request: String,
     roles: RoleForm,
     is_new: bool,
@@ -82,7 +82,12 @@ pub(super) async fn show(
     let head = read::head(&catalog, &visitor.caller.org, &name).map_err(|fatal| damaged(&fatal))?;
     let latest = head.map_or(row.number, |head| head.latest);
     let manage = if visitor.owns(&name) && row.number == latest {
-        Some(Manage::new(groups(&web, &visitor).await?, &row, &visitor.clock.titles, options.published == Some(latest)))
+        Some(OwnerActions::new(
+            groups(&web, &visitor).await?,
+            &row,
+            &visitor.clock.titles,
+            options.published == Some(latest),
+        ))
     } else {
         None
     };
@@ -122,7 +127,7 @@ pub(super) async fn show(
     }))
 }
 
-impl Manage {
+impl OwnerActions {
     fn new(groups: GroupList, row: &VersionRow, titles: &Titles, is_new: bool) -> Self {
         let is_used = |name: &String| row.roles.values().chain(&row.escalations).any(|group| group == name);
         let warned =

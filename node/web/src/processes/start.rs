@@ -22,7 +22,7 @@ use super::{Head, catalog, new_request, version, words};
 use crate::Web;
 use crate::decide::receive;
 use crate::error::PageError;
-use crate::form::{self, Field, Posted};
+use crate::form::{self, Field, FormData};
 use crate::frame::{Frame, Section, html};
 use crate::tour::Guide;
 use crate::visitor::Visitor;
@@ -68,7 +68,7 @@ pub(super) async fn show(
     visitor: Visitor,
 ) -> Result<Response, PageError> {
     let row = version(&catalog(&web).await?, &visitor, &name, None)?;
-    let mut posted: Posted = pairs.into_iter().collect();
+    let mut posted: FormData = pairs.into_iter().collect();
     if let Some(earlier) = posted.one("from") {
         let earlier = web.get_run(&visitor.caller, earlier).await?;
         posted =
@@ -82,7 +82,7 @@ async fn page(
     web: &Web,
     visitor: &Visitor,
     row: &VersionRow,
-    posted: &Posted,
+    posted: &FormData,
     issues: &[String],
 ) -> Result<Start, PageError> {
     let process = &row.process;
@@ -179,7 +179,7 @@ async fn again(
     web: &Web,
     visitor: &Visitor,
     row: &VersionRow,
-    mut posted: Posted,
+    mut posted: FormData,
     issues: &[String],
 ) -> Result<Response, PageError> {
     if !row.retired {

@@ -3,7 +3,7 @@
 use agentprocess::time::Span;
 use agentprocess::workflow::Workflows;
 use agentprocess::{Fields, Next, Process, Step, StepKind, Target};
-use quorate_model::input::Declared;
+use quorate_model::input::FieldSpec;
 use quorate_proto::titles::Titles;
 
 use super::words;
@@ -26,7 +26,7 @@ pub(super) struct StepText {
     /// What a model is asked about the work.
     pub(super) questions: Vec<String>,
     pub(super) workflow: Option<WorkflowText>,
-    pub(super) ways: Vec<Way>,
+    pub(super) ways: Vec<StepRoute>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub(super) struct FieldText {
 
 /// One of the ways on which a run can leave a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Way {
+pub(super) struct StepRoute {
     /// When the run takes this way, such as “Approved”.
     pub(super) case: String,
     /// Where it leads, such as “back to Check vendor”.
@@ -97,7 +97,7 @@ pub(super) fn server_does(process: &Process, titles: &Titles, step: &Step) -> St
 pub(super) fn fields(fields: &Fields, titles: &Titles) -> Vec<FieldText> {
     let description = |name: &str| {
         let declaration = fields.source.as_ref().and_then(|source| source.get(name));
-        declaration.map(|field| Declared::parse(field).help).unwrap_or_default()
+        declaration.map(|field| FieldSpec::parse(field).help).unwrap_or_default()
     };
     let text = |field: &agentprocess::Field| FieldText {
         name: field.name.clone(),
@@ -108,10 +108,10 @@ pub(super) fn fields(fields: &Fields, titles: &Titles) -> Vec<FieldText> {
     fields.declared.iter().map(text).collect()
 }
 
-pub(super) fn ways(process: &Process, titles: &Titles, index: usize) -> Vec<Way> {
+pub(super) fn ways(process: &Process, titles: &Titles, index: usize) -> Vec<StepRoute> {
     let way = |case: &str, target: Target| {
         let is_back = target.step().is_some_and(|step| step <= index);
-        Way {
+        StepRoute {
             case: case.to_owned(),
             goal: words::goal(process, titles, index, target),
             step: target.step().map(|step| process.steps[step].id.clone()),
@@ -129,9 +129,9 @@ pub(super) fn ways(process: &Process, titles: &Titles, index: usize) -> Vec<Way>
             let rejected = match on_reject {
                 Some(step) => {
                     let way = way("Rejected", Target::Step(*step));
-                    Way { goal: format!("{}, with the note", way.goal), icon: "i-return", ..way }
+                    StepRoute { goal: format!("{}, with the note", way.goal), icon: "i-return", ..way }
                 }
-                None => Way {
+                None => StepRoute {
                     case: "Rejected".to_owned(),
                     goal: "the run ends as rejected".to_owned(),
                     step: None,

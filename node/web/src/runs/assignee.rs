@@ -6,7 +6,7 @@ use quorate_model::sentence::capital;
 
 use crate::Web;
 use crate::error::PageError;
-use crate::form::{Posted, group_list, people_list};
+use crate::form::{FormData, group_list, people_list};
 use crate::visitor::Visitor;
 
 /// The data of `assignee.html`.
@@ -20,7 +20,7 @@ pub(super) struct Controls {
 }
 
 impl Controls {
-    pub(super) async fn new(web: &Web, visitor: &Visitor, form: &Posted, issues: Vec<String>) -> Self {
+    pub(super) async fn new(web: &Web, visitor: &Visitor, form: &FormData, issues: Vec<String>) -> Self {
         let AssignedTo { group, person } = typed(form);
         let lists = people_list(web, visitor).await + &group_list(web, visitor).await;
         Self { person: person.unwrap_or_default(), group: group.unwrap_or_default(), lists, issues }
@@ -28,7 +28,7 @@ impl Controls {
 }
 
 /// Links name a group by `to` and `kind=group`.
-fn typed(form: &Posted) -> AssignedTo {
+fn typed(form: &FormData) -> AssignedTo {
     let text = |name| form.filled(name).map(|text| text.trim().to_owned());
     if form.one("kind") == Some("group") {
         return AssignedTo { group: text("to"), person: None };
@@ -36,7 +36,7 @@ fn typed(form: &Posted) -> AssignedTo {
     AssignedTo { group: text("to_group"), person: text("to") }
 }
 
-pub(super) fn read(form: &Posted) -> Result<AssignedTo, PageError> {
+pub(super) fn read(form: &FormData) -> Result<AssignedTo, PageError> {
     let AssignedTo { group, person } = typed(form);
     if group.is_some() == person.is_some() {
         return Err(PageError::refused("invalid", "Name who gets the work: either a person or a group."));

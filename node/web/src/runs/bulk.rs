@@ -18,7 +18,7 @@ use serde_json::json;
 
 use super::super::Web;
 use super::super::error::{PageError, no_page};
-use super::super::form::Posted;
+use super::super::form::FormData;
 use super::super::frame::{Frame, Section, html};
 use super::super::visitor::Visitor;
 use super::work::read_query;
@@ -45,7 +45,7 @@ enum Change {
 type Results = Vec<(String, Option<String>)>;
 
 impl Change {
-    async fn send(self, web: &Web, visitor: &Visitor, form: &Posted, dry_run: bool) -> Result<Results, PageError> {
+    async fn send(self, web: &Web, visitor: &Visitor, form: &FormData, dry_run: bool) -> Result<Results, PageError> {
         let (runs, key) = (form.all("run"), form.one("request").unwrap_or_default());
         if self == Self::Remind {
             let owner = visitor.owner().await?;
@@ -78,7 +78,7 @@ impl Change {
 }
 
 /// Adds the open runs of the version that the form names. Returns whether there may be more.
-async fn add_version(web: &Web, visitor: &Visitor, form: &mut Posted) -> Result<bool, PageError> {
+async fn add_version(web: &Web, visitor: &Visitor, form: &mut FormData) -> Result<bool, PageError> {
     let WorkQuery { process, version, .. } = read_query(form)?;
     let owner = visitor.owner().await?;
     let mut query = RunQuery {
@@ -162,7 +162,7 @@ async fn try_change(
     Query(chosen): Query<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
     let Ok(Path(change)) = change else { return Err(no_page().await) };
-    let mut chosen: Posted = chosen.into_iter().collect();
+    let mut chosen: FormData = chosen.into_iter().collect();
     let is_version = chosen.filled("version").is_some();
     let has_more = is_version && add_version(&web, &visitor, &mut chosen).await?;
     let results = match chosen.all("run") {
@@ -181,7 +181,7 @@ async fn change(
     Form(form): Form<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
     let Ok(Path(change)) = change else { return Err(no_page().await) };
-    let form: Posted = form.into_iter().collect();
+    let form: FormData = form.into_iter().collect();
     let results = change.send(&web, &visitor, &form, false).await?;
     if results.iter().all(|(_, reason)| reason.is_none()) {
         let done = if change == Change::Cancel { "cancelled" } else { "reminded" };

@@ -12,17 +12,17 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use jiff::civil::Time;
 use quorate_model::admin::{AbsentPerson, DeputyList, RemoveDeputyRequest, SetDeputyRequest};
-use quorate_model::input::{self, Declared};
+use quorate_model::input::{self, FieldSpec};
 use quorate_service::api::Names;
 use serde_json::json;
 
 use super::assignee::{self, Controls};
-use super::moves::Who;
+use super::moves::ActorBadge;
 use super::new_request;
 use super::work::own_name;
 use crate::Web;
 use crate::error::PageError;
-use crate::form::Posted;
+use crate::form::FormData;
 use crate::frame::{Frame, Section, html};
 use crate::time::{Clock, Moment};
 use crate::visitor::Visitor;
@@ -52,14 +52,14 @@ struct Row {
     /// The person's address or identity id.
     person: String,
     name: String,
-    deputy: Who,
+    deputy: ActorBadge,
     since: Moment,
     until: Option<Moment>,
 }
 
 impl Row {
     fn new(AbsentPerson { person, absence }: AbsentPerson, clock: &Clock, names: &Names) -> Self {
-        let deputy = Who::new(if absence.deputy.group.is_some() { "group" } else { "" }, absence.deputy.name());
+        let deputy = ActorBadge::new(if absence.deputy.group.is_some() { "group" } else { "" }, absence.deputy.name());
         let (name, since) = (names.of(&person), show_day(&absence.since, clock, false));
         let until = absence.until.as_deref().map(|until| show_day(until, clock, true));
         Self { person, name, deputy: deputy.named(names), since, until }
@@ -78,7 +78,7 @@ fn show_day(text: &str, clock: &Clock, is_end: bool) -> Moment {
     }
 }
 
-async fn page(web: &Web, visitor: &Visitor, form: &Posted, issues: Vec<String>) -> Result<DeputiesPage, PageError> {
+async fn page(web: &Web, visitor: &Visitor, form: &FormData, issues: Vec<String>) -> Result<DeputiesPage, PageError> {
     let list = web.operations.list_deputies(&visitor.human()?).await?;
     let to = Controls::new(web, visitor, form, issues).await;
     let names = web.names(&visitor.caller.org).await;
@@ -102,15 +102,15 @@ async fn show(
     visitor: Visitor,
     Query(form): Query<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
-    let form: Posted = form.into_iter().collect();
+    let form: FormData = form.into_iter().collect();
     Ok(html(&page(&web, &visitor, &form, Vec::new()).await?))
 }
 
 /// The start of the day in a field, or its end, at the visitor's place.
-fn day(form: &Posted, field: &str, clock: &Clock, is_end: bool) -> Result<Option<Timestamp>, PageError> {
+fn day(form: &FormData, field: &str, clock: &Clock, is_end: bool) -> Result<Option<Timestamp>, PageError> {
     let Some(text) = form.filled(field) else { return Ok(None) };
     let refused = |issue: &str| PageError::refused("invalid", format!("{field} day: {issue}"));
-    let date = input::read(&Declared::of(FieldType::Date), text, clock.zone());
+    let date = input::read(&FieldSpec::of(FieldType::Date), text, clock.zone());
     let date = date.map_err(|unclear| refused(&format!("{}; correct it", unclear.message)))?;
     let at = clock.midnight(date.as_str().unwrap_or_default(), is_end);
     at.map(Some).ok_or_else(|| refused("is too far ahead; leave it empty"))
@@ -121,11 +121,11 @@ async fn set(
     visitor: Visitor,
     Form(form): Form<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
-    let mut form: Posted = form.into_iter().collect();
+    let mut form: FormData = form.into_iter().collect();
     match save(&web, &visitor, &mut form).await {
         Ok(warnings) if warnings.is_empty() => Ok(Redirect::to("/deputies").into_response()),
         Ok(warnings) => {
-            Ok(html(&DeputiesPage { warnings, ..page(&web, &visitor, &Posted::default(), Vec::new()).await? }))
+            Ok(html(&DeputiesPage { warnings, ..page(&web, &visitor, &FormData::default(), Vec::new()).await? }))
         }
         Err(error) => {
             let page = page(&web, &visitor, &form, assignee::issues(error)?).await?;
@@ -135,7 +135,7 @@ async fn set(
 }
 
 /// Saves a deputy, and returns the warnings. Work moves at once, so an unknown deputy counts only when the form is sent again.
-async fn save(web: &Web, visitor: &Visitor, form: &mut Posted) -> Result<Vec<String>, PageError> {
+async fn save(web: &Web, visitor: &Visitor, form: &mut FormData) -> Result<Vec<String>, PageError> {
     let deputy = assignee::read(form)?;
     let (since, until) = (day(form, "first", &visitor.clock, false)?, day(form, "last", &visitor.clock, true)?);
     if until.is_some_and(|until| visitor.clock.is_past(until) || since.is_some_and(|since| until <= since)) {
@@ -156,7 +156,7 @@ async fn save(web: &Web, visitor: &Visitor, form: &mut Posted) -> Result<Vec<Str
 pub(super) async fn set_deputy(
     web: &Web,
     visitor: &Visitor,
-    form: &Posted,
+    form: &FormData,
     input: SetDeputyRequest,
 ) -> Result<DeputyList, PageError> {
     let human = visitor.human()?;
@@ -169,7 +169,7 @@ async fn remove(
     visitor: Visitor,
     Form(form): Form<Vec<(String, String)>>,
 ) -> Result<Redirect, PageError> {
-    let form: Posted = form.into_iter().collect();
+    let form: FormData = form.into_iter().collect();
     let human = visitor.human()?;
     let input = RemoveDeputyRequest { person: form.filled("person").map(str::to_owned) };
     let change = visitor.form_change(form.one("request").unwrap_or_default(), json!(["remove_deputy", input]));

@@ -69,11 +69,11 @@ fn too_large(excess: &str) -> PageError {
     PageError::refused("invalid", format!("This export would {excess}. Go back, and choose one process or fewer days."))
 }
 
-async fn read_all(web: &Web, visitor: &Visitor, form: &RunQuery) -> Result<Sheet, PageError> {
+async fn read_all(web: &Web, visitor: &Visitor, form: &RunQuery) -> Result<CsvTable, PageError> {
     let org = &visitor.caller.org;
     let vocabulary = Vocabulary::read(&web.catalog().await.map_err(Refusal::from)?, org, form)?;
     let mut query = RunQuery { cursor: None, ..vocabulary.query(form, &visitor.clock) };
-    let mut sheet = Sheet::default();
+    let mut sheet = CsvTable::default();
     loop {
         let found = web.api.search_runs(&visitor.caller, &query, RUNS_PER_SEARCH).await?;
         let runs = found.items.iter().map(typed).collect::<Result<Vec<FoundRun>, Refusal>>()?;
@@ -194,7 +194,7 @@ fn field_cells(prefix: &str, values: &Object, declared: Option<&Fields>) -> Vec<
 
 /// A table that gets a column for each new field.
 #[derive(Default)]
-struct Sheet {
+struct CsvTable {
     /// The columns after the fixed ones, in the order of their first appearance.
     columns: Vec<String>,
     /// Each line, with the number of `columns` at its time.
@@ -202,7 +202,7 @@ struct Sheet {
     bytes: usize,
 }
 
-impl Sheet {
+impl CsvTable {
     fn add(&mut self, first: &[String], cells: Vec<(String, String)>) -> Result<(), PageError> {
         for (column, _) in &cells {
             if !self.columns.contains(column) {
@@ -247,7 +247,7 @@ mod tests {
     #[test]
     fn an_export_beyond_a_limit_is_refused() {
         let accepted = |cell: &dyn Fn(usize) -> (String, String)| {
-            let mut sheet = Sheet::default();
+            let mut sheet = CsvTable::default();
             (0..2 * RUNS_MAX).take_while(|n| sheet.add(&[], vec![cell(*n)]).is_ok()).count()
         };
         assert_eq!(accepted(&|_| (String::new(), String::new())), RUNS_MAX);

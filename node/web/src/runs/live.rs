@@ -34,14 +34,14 @@ pub(super) fn routes() -> Router<Arc<Web>> {
 }
 
 /// The data of `live.html`.
-pub(super) struct Live {
+pub(super) struct LiveUpdates {
     /// Answers when the page is out of date.
     pub(super) address: String,
     /// The command that starts a worker, shown if a step is ready and no agent has asked for it lately.
     pub(super) worker_command: Option<String>,
 }
 
-impl Live {
+impl LiveUpdates {
     /// Read `revision` before the rest of the page, so that no change is missed.
     pub(super) fn new(web: &Web, visitor: &Visitor, run: &FoundRun, revision: u64) -> Self {
         let lacks_agent = lacks_agent(web, visitor, run);

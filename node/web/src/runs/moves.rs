@@ -9,13 +9,13 @@ use super::super::time::Clock;
 
 /// A person, group, agent or the server. Each has its own mark.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Who {
+pub(super) struct ActorBadge {
     /// `group`, `agent`, `server`, or nothing for a person.
     pub(super) class: &'static str,
     pub(super) name: String,
 }
 
-impl Who {
+impl ActorBadge {
     pub(super) fn new(class: &'static str, name: &str) -> Self {
         Self { class, name: name.to_owned() }
     }
@@ -52,19 +52,19 @@ impl Who {
 
 /// A state as a word with an icon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Tag {
+pub(super) struct StateBadge {
     pub(super) class: &'static str,
     pub(super) icon: &'static str,
     pub(super) text: &'static str,
 }
 
-const OVERDUE: Tag = Tag { class: "late", icon: "i-overdue", text: "Overdue" };
-const WAITING: Tag = Tag { class: "wait", icon: "i-waiting", text: "Waiting" };
-const ACTIVE: Tag = Tag { class: "now", icon: "i-now", text: "Active" };
-const ENDED: Tag = Tag { class: "off", icon: "i-end", text: "Ended" };
-const CANCELLED: Tag = Tag { class: "off", icon: "i-failed", text: "Cancelled" };
+const OVERDUE: StateBadge = StateBadge { class: "late", icon: "i-overdue", text: "Overdue" };
+const WAITING: StateBadge = StateBadge { class: "wait", icon: "i-waiting", text: "Waiting" };
+const ACTIVE: StateBadge = StateBadge { class: "now", icon: "i-now", text: "Active" };
+const ENDED: StateBadge = StateBadge { class: "off", icon: "i-end", text: "Ended" };
+const CANCELLED: StateBadge = StateBadge { class: "off", icon: "i-failed", text: "Cancelled" };
 
-impl Tag {
+impl StateBadge {
     fn of_step(step: &OpenStep) -> Self {
         match &*step.state {
             _ if step.overdue => OVERDUE,
@@ -85,11 +85,11 @@ impl Tag {
 }
 
 /// A step that somebody is to do.
-pub(super) struct Move {
-    pub(super) tag: Tag,
+pub(super) struct PendingStep {
+    pub(super) tag: StateBadge,
     pub(super) id: String,
     pub(super) step: String,
-    pub(super) who: Who,
+    pub(super) who: ActorBadge,
     pub(super) hint: Option<String>,
     /// The page on which the visitor can decide.
     pub(super) link: Option<String>,
@@ -100,7 +100,7 @@ pub(super) struct Move {
 }
 
 /// Lists who has to act next in a run. Those who are late come first, and the server last.
-pub(super) fn moves(run: &FoundRun, caller: &Caller, is_owner: bool, clock: &Clock) -> Vec<Move> {
+pub(super) fn moves(run: &FoundRun, caller: &Caller, is_owner: bool, clock: &Clock) -> Vec<PendingStep> {
     let mut open: Vec<_> = run.open.iter().collect();
     open.sort_by_key(|step| (!step.overdue, step.assigned_to.is_none(), step.kind.starts_with("wait")));
     let moves = open.into_iter().map(|step| {
@@ -118,11 +118,11 @@ pub(super) fn moves(run: &FoundRun, caller: &Caller, is_owner: bool, clock: &Clo
             && step.assigned_to.as_ref().is_some_and(|assigned| assigned.group.is_none());
         let reassignable = step.work_item.clone().filter(|_| is_owner || is_own);
         let endable = step.claimed_by.clone().filter(|_| is_owner).map(|holder| (step.id.clone(), holder));
-        Move {
-            tag: Tag::of_step(step),
+        PendingStep {
+            tag: StateBadge::of_step(step),
             id: step.id.clone(),
             step: clock.titles.step(&step.id),
-            who: Who::of(step),
+            who: ActorBadge::of(step),
             hint,
             link,
             reassignable,

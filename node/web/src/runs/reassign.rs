@@ -18,7 +18,7 @@ use super::new_request;
 use super::work::{address_of, read_query, run_name, waiting};
 use crate::Web;
 use crate::error::PageError;
-use crate::form::Posted;
+use crate::form::FormData;
 use crate::frame::{Frame, Section, html};
 use crate::visitor::Visitor;
 
@@ -82,7 +82,7 @@ impl Row {
 async fn send(
     web: &Web,
     visitor: &Visitor,
-    form: &Posted,
+    form: &FormData,
     items: &[String],
     dry_run: bool,
 ) -> Result<Reassignment, PageError> {
@@ -98,7 +98,7 @@ impl ReassignPage {
     async fn new(
         web: &Web,
         visitor: &Visitor,
-        form: &Posted,
+        form: &FormData,
         count: usize,
         result: Option<Reassignment>,
         issues: Vec<String>,
@@ -134,7 +134,7 @@ async fn try_change(
     visitor: Visitor,
     Query(form): Query<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
-    let form: Posted = form.into_iter().collect();
+    let form: FormData = form.into_iter().collect();
     let (mut items, mut has_more, query) = (form.all("item").to_vec(), false, read_query(&form)?);
     if items.is_empty() {
         if query.person.is_none() && query.group.is_none() {
@@ -159,7 +159,7 @@ async fn change(
     visitor: Visitor,
     Form(form): Form<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
-    let form: Posted = form.into_iter().collect();
+    let form: FormData = form.into_iter().collect();
     let items = form.all("item");
     let result = match send(&web, &visitor, &form, items, false).await {
         Ok(result) => result,

@@ -13,11 +13,11 @@ const UNDONE_MAX: usize = 200;
 pub(super) struct Checklist {
     pub(super) list: RestoreChecklist,
     /// The changes that the restore undid, shown only to the server's operators.
-    pub(super) undone: Option<Undone>,
+    pub(super) undone: Option<UndoneChanges>,
 }
 
 /// The changes that a restore undid, without the steps, which the table of runs has.
-pub(super) struct Undone {
+pub(super) struct UndoneChanges {
     pub(super) count: u64,
     pub(super) items: Vec<UndoneEntry>,
     pub(super) has_more: bool,
@@ -32,7 +32,7 @@ impl Checklist {
     pub(super) async fn read(web: &Web, visitor: &Visitor) -> Result<Self, PageError> {
         let list = web.operations.restore_checklist(&visitor.inspector().await?).await?;
         let undone = match web.operations.server_operator(&visitor.caller).ok().filter(|_| list.restore.is_some()) {
-            Some(operator) => Some(Undone::new(web.operations.restore_status(&operator).await?)),
+            Some(operator) => Some(UndoneChanges::new(web.operations.restore_status(&operator).await?)),
             None => None,
         };
         Ok(Self { list, undone })
@@ -65,7 +65,7 @@ impl Checklist {
     }
 }
 
-impl Undone {
+impl UndoneChanges {
     fn new(RestoreStatus { mut counts, mut items, .. }: RestoreStatus) -> Self {
         counts.remove(UndoneKind::Step.name());
         items.retain(|item| counts.contains_key(&item.kind));

@@ -18,7 +18,7 @@ use super::restore_checklist::Checklist;
 use super::{name, new_request};
 use crate::Web;
 use crate::error::PageError;
-use crate::form::Posted;
+use crate::form::FormData;
 use crate::frame::{Frame, Section, html};
 use crate::visitor::Visitor;
 
@@ -133,7 +133,7 @@ async fn confirm(
     Form(form): Form<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
     let owner = visitor.owner().await?;
-    let form: Posted = form.into_iter().collect();
+    let form: FormData = form.into_iter().collect();
     if form.all("run").is_empty() {
         return Err(PageError::refused("invalid", "Choose the runs to confirm.".to_owned()));
     }

@@ -5,7 +5,7 @@ use quorate_model::admin::FoundRun;
 use quorate_proto::{Case, Refusal, RunId};
 use quorate_service::api::Names;
 
-use super::moves::{Tag, Who};
+use super::moves::{ActorBadge, StateBadge};
 use super::name;
 use crate::Web;
 use crate::error::PageError;
@@ -19,12 +19,12 @@ pub(super) struct Row {
     pub(super) process: String,
     pub(super) numbers: Vec<Number>,
     pub(super) requester: String,
-    pub(super) tag: Tag,
+    pub(super) tag: StateBadge,
     pub(super) outcome: Option<String>,
     /// The titles of the open steps, and of those that were possibly done twice.
     pub(super) steps: String,
     pub(super) possibly_twice: String,
-    pub(super) who: Vec<Who>,
+    pub(super) who: Vec<ActorBadge>,
     pub(super) due: Option<Moment>,
     pub(super) started: Moment,
 }
@@ -45,7 +45,7 @@ impl Row {
     fn new(run: FoundRun, case: Option<&Case>, versions: &Versions, names: &Names, clock: &Clock) -> Self {
         let titles = names.titles(&run.process);
         let who = run.open.iter().map(|step| {
-            let mut who = Who::of(step).named(names);
+            let mut who = ActorBadge::of(step).named(names);
             if let Some(group) = step.assigned_to.as_ref().and_then(|to| to.group.as_deref()) {
                 who.name = versions.group_name((&run.process, run.version), &titles, &step.id, group);
             }
@@ -57,7 +57,7 @@ impl Row {
         Self {
             name: name(&run, &titles),
             process: titles.process(&run.process),
-            tag: Tag::of_run(&run),
+            tag: StateBadge::of_run(&run),
             outcome: run.outcome.as_deref().map(|outcome| titles.outcome(process, outcome).to_owned()),
             steps: run.open.iter().map(|step| titles.step(&step.id)).collect::<Vec<_>>().join(", "),
             possibly_twice: run.possibly_twice.iter().map(|step| titles.step(step)).collect::<Vec<_>>().join(", "),

@@ -32,14 +32,14 @@ use super::super::time::Moment;
 use super::super::tour::Guide;
 use super::super::visitor::Visitor;
 use super::events::Events;
-use super::live::Live;
+use super::live::LiveUpdates;
 use super::marks::marks;
-use super::moves::{Move, Tag, moves};
+use super::moves::{PendingStep, StateBadge, moves};
 use super::timeline::{Row, instructions, rows};
 use super::{name, new_request};
 use crate::actions::CallList;
 use crate::lists::group_name;
-use crate::story::{Datum, Reader, cited_files};
+use crate::story::{LabeledValue, Reader, cited_files};
 use crate::visible::visible_html;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
@@ -63,16 +63,16 @@ struct Choice {
 struct RunPage {
     frame: Frame,
     guide: Option<Guide>,
-    live: Option<Live>,
+    live: Option<LiveUpdates>,
     run: FoundRun,
     name: String,
     process: String,
-    tag: Tag,
+    tag: StateBadge,
     outcome: Option<String>,
     started: Moment,
     started_by: String,
     note: String,
-    moves: Vec<Move>,
+    moves: Vec<PendingStep>,
     events: Events,
     /// SVG, which escapes its texts itself. None if the process is unknown.
     maps: Vec<String>,
@@ -82,7 +82,7 @@ struct RunPage {
     /// Steps without an entry in the timeline. The map links to all steps.
     other_steps: Vec<String>,
     earlier: Option<u64>,
-    inputs: Vec<Datum>,
+    inputs: Vec<LabeledValue>,
     instructions: Vec<(String, String)>,
     snapshot: Option<String>,
     is_open: bool,
@@ -170,11 +170,11 @@ async fn show(
     let moment = |text: &str| visitor.clock.exact(Timestamp::parse(text).unwrap_or(Timestamp(0)));
     Ok(visible_html(&RunPage {
         guide: Guide::for_run(&visitor, &view, &story).filter(|_| choice.print.is_none()),
-        live: is_live.then(|| Live::new(&web, &visitor, &found, revision)),
+        live: is_live.then(|| LiveUpdates::new(&web, &visitor, &found, revision)),
         frame: visitor.frame(&name, Section::Runs),
         name,
         process: titles.process(&found.process),
-        tag: Tag::of_run(&found),
+        tag: StateBadge::of_run(&found),
         outcome: found.outcome.as_deref().map(|outcome| titles.outcome(process, outcome).to_owned()),
         started: moment(&found.started_at),
         started_by: names.of(&found.started_by),

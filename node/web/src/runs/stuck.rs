@@ -18,7 +18,7 @@ use super::super::error::PageError;
 use super::super::frame::{Frame, Section, html};
 use super::super::time::{Clock, Moment};
 use super::super::visitor::Visitor;
-use super::moves::Who;
+use super::moves::ActorBadge;
 use super::name;
 use super::work::address_of;
 
@@ -56,7 +56,7 @@ struct Row {
     /// Where an operator can decide about the step.
     link: String,
     /// Who is to act.
-    who: Option<Who>,
+    who: Option<ActorBadge>,
     /// The address of all work of this person or group.
     work: Option<String>,
     /// Id of the work item.
@@ -171,7 +171,7 @@ impl Row {
             since: clock.moment(Timestamp::parse(&step.since).unwrap_or(Timestamp(0))),
             link: item
                 .map_or_else(|| format!("/runs/{}", step.run.id), |item| format!("/runs/{}/items/{item}", step.run.id)),
-            who: open.map(|open| Who::of(open).named(names)),
+            who: open.map(|open| ActorBadge::of(open).named(names)),
             work: open.and_then(|open| open.assigned_to.clone()).map(address_of),
             item: item.cloned(),
             run: step.run.id,

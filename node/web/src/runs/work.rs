@@ -16,7 +16,7 @@ use quorate_service::api::Names;
 
 use crate::Web;
 use crate::error::PageError;
-use crate::form::{Posted, group_list, people_list};
+use crate::form::{FormData, group_list, people_list};
 use crate::frame::{Frame, Section, html};
 use crate::time::{Clock, Moment};
 use crate::visitor::Visitor;
@@ -43,7 +43,7 @@ pub(super) fn address_of(AssignedTo { group, person }: AssignedTo) -> String {
 }
 
 /// The query in the fields of a form. Empty fields do not matter.
-pub(super) fn read_query(form: &Posted) -> Result<WorkQuery, PageError> {
+pub(super) fn read_query(form: &FormData) -> Result<WorkQuery, PageError> {
     let text = |name| form.filled(name).map(|text| text.trim().to_owned());
     let version = text("version").map(|text| text.parse()).transpose();
     let version = version.map_err(|_| PageError::refused("invalid", "The version must be a number, such as 1."))?;
@@ -85,12 +85,12 @@ struct WorkList {
     /// The parts of the search that only links set.
     narrowed: Vec<(&'static str, String)>,
     /// The work that was found, or `None` until somebody is named.
-    found: Option<Found>,
+    found: Option<FoundWork>,
     /// How many items were reassigned just now.
     reassigned: Option<usize>,
 }
 
-struct Found {
+struct FoundWork {
     /// Name and address, if the work is that of a person.
     name: Option<String>,
     count: usize,
@@ -130,7 +130,7 @@ impl Row {
     }
 }
 
-async fn find(web: &Web, visitor: &Visitor, query: &WorkQuery) -> Result<Found, PageError> {
+async fn find(web: &Web, visitor: &Visitor, query: &WorkQuery) -> Result<FoundWork, PageError> {
     let WorkPage { items, next, groups } = waiting(web, visitor, query).await?;
     let names = web.names(&visitor.caller.org).await;
     let who = query.person.as_deref().map(quorate_model::input::person);
@@ -139,7 +139,7 @@ async fn find(web: &Web, visitor: &Visitor, query: &WorkQuery) -> Result<Found, 
     let may_reassign = may_change || items.iter().any(|item| visitor.owns(&item.process));
     let person = WorkQuery { person: query.person.clone(), ..WorkQuery::default() };
     let with_address = |group: String| (group.clone(), address_of(AssignedTo { group: Some(group), person: None }));
-    Ok(Found {
+    Ok(FoundWork {
         name: who.as_deref().map(|person| names.of(person)),
         count: items.len(),
         has_more: next.is_some(),
@@ -160,7 +160,7 @@ async fn show(
     visitor: Visitor,
     Query(form): Query<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
-    let form: Posted = form.into_iter().collect();
+    let form: FormData = form.into_iter().collect();
     let mut query = read_query(&form)?;
     if form.one("mine").is_some() {
         query.person = Some(own_name(&visitor).to_owned());

@@ -16,7 +16,7 @@ use crate::prose;
 use crate::time::{Clock, Moment};
 
 use values::Evidence;
-pub(crate) use values::{Datum, size};
+pub(crate) use values::{LabeledValue, size};
 
 /// The label of an agent's text. A person who decides must not take a claim of an agent for a fact.
 const BY_AGENT: &str = "in the agent’s words";
@@ -62,7 +62,7 @@ enum Block {
     Lines(Vec<(&'static str, String)>),
     Warning(&'static str, String),
     Hash(&'static str, String),
-    Values(Vec<Datum>),
+    Values(Vec<LabeledValue>),
     Caption(String),
     Evidence(Vec<Evidence>),
     Check(Verdict),

@@ -6,7 +6,7 @@ use agentprocess::json::{Object, Value};
 use agentprocess::{FieldType, Fields};
 use quorate_http::http::files::PDF;
 use quorate_http::http::files::preview_type;
-use quorate_model::input::Declared;
+use quorate_model::input::FieldSpec;
 use quorate_model::view::{self, shown};
 use quorate_proto::FileInfo;
 
@@ -17,7 +17,7 @@ use crate::table::table;
 const CALL_INPUTS: [&str; 8] = ["call", "tool", "arguments", "destination", "digest", "position", "session", "replica"];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Datum {
+pub(crate) struct LabeledValue {
     pub(crate) label: String,
     pub(crate) text: String,
     pub(crate) help: String,
@@ -27,7 +27,7 @@ pub(crate) struct Datum {
     pub(crate) file: Option<FileLink>,
 }
 
-impl Datum {
+impl LabeledValue {
     /// Whether the value needs the full width: a table or a PDF.
     pub(crate) fn is_wide(&self) -> bool {
         self.table.is_some() || self.file.as_ref().is_some_and(|file| file.is_pdf)
@@ -60,10 +60,10 @@ pub(super) struct Evidence {
 }
 
 impl Reader<'_> {
-    pub(crate) fn data(&self, declared: &Fields, values: &Object) -> Vec<Datum> {
+    pub(crate) fn data(&self, declared: &Fields, values: &Object) -> Vec<LabeledValue> {
         let source = declared.source.clone().unwrap_or_default();
         let datum = |(name, value): (&str, &Value)| {
-            let help = source.get(name).map(|source| Declared::parse(source).help).unwrap_or_default();
+            let help = source.get(name).map(|source| FieldSpec::parse(source).help).unwrap_or_default();
             let is_person =
                 declared.declared.iter().any(|field| field.name == name && field.schema.kind == FieldType::Person);
             let person = value.as_str().filter(|_| is_person).map(|person| self.names.of(person));
@@ -74,12 +74,12 @@ impl Reader<'_> {
             let number = self.tables.load(Ordering::Relaxed) + 1;
             let table = table(&format!("Table {number}: {label}"), value, self.clock);
             self.tables.fetch_add(usize::from(table.is_some()), Ordering::Relaxed);
-            Datum { label, text, help, table, file: None }
+            LabeledValue { label, text, help, table, file: None }
         };
         shown::as_declared(declared, values).iter().map(datum).collect()
     }
 
-    pub(crate) fn inputs(&self) -> Vec<Datum> {
+    pub(crate) fn inputs(&self) -> Vec<LabeledValue> {
         let nothing = Fields::default();
         let declared = self.process.map_or(&nothing, |process| &process.inputs);
         let mut inputs = shown::as_declared(declared, &self.view.data.inputs);

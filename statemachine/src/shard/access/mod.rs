@@ -18,7 +18,7 @@ use crate::rights::{self, Right};
 use crate::store::{Fatal, Read};
 
 /// What a list shows to a caller.
-pub(crate) struct Sight<'a> {
+pub(crate) struct RunVisibility<'a> {
     pub(crate) caller: &'a Caller,
     pub(crate) processes: Processes,
 }
@@ -29,7 +29,7 @@ pub(crate) enum Processes {
     Only(BTreeSet<String>),
 }
 
-impl<'a> Sight<'a> {
+impl<'a> RunVisibility<'a> {
     /// Returns what limits this caller's view of runs, or `None` if the caller reads all runs.
     fn of_reader(store: &dyn Read, caller: &'a Caller) -> Result<Option<Self>, Fatal> {
         let mut hidden = limited(store, &caller.org)?;

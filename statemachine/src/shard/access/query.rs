@@ -6,7 +6,7 @@ use quorate_proto::actions::ActionsOf;
 use quorate_proto::figures::{FigureCounts, FigureScope, ProcessCounts};
 use quorate_proto::{Caller, FileId, Page, Query, QueryAnswer, RunId, StuckList};
 
-use super::{Sight, has_restricted, may_hide_runs, may_read};
+use super::{RunVisibility, has_restricted, may_hide_runs, may_read};
 use crate::rights;
 use crate::shard::query::answer_within;
 use crate::shard::rules;
@@ -118,14 +118,15 @@ pub(crate) fn answer(
     let Some((org, rule)) = rule(query).filter(|(org, _)| **org == reader.org) else {
         return Err(Fatal("a query without a rule for its reader".to_owned()));
     };
-    let within = |sight: Option<Sight>| answer_within(store, definitions, at, query, sight.as_ref(), Some(reader));
+    let within =
+        |sight: Option<RunVisibility>| answer_within(store, definitions, at, query, sight.as_ref(), Some(reader));
     if rights::reads_everything(reader) {
         return within(None);
     }
-    let within = |sight: Option<Sight>| within(sight).map(hide_holds);
+    let within = |sight: Option<RunVisibility>| within(sight).map(hide_holds);
     let (is_allowed, otherwise) = match rule {
-        Rule::Readable => return within(Sight::of_reader(store, reader)?),
-        Rule::Owned => return within(Some(Sight::of_owner(store, reader)?)),
+        Rule::Readable => return within(RunVisibility::of_reader(store, reader)?),
+        Rule::Owned => return within(Some(RunVisibility::of_owner(store, reader)?)),
         Rule::Runs(all, narrowed) => {
             let mut runs = Vec::new();
             for run in all {

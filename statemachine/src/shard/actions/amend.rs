@@ -16,7 +16,7 @@ use super::context::Context;
 use super::plan::{self, Action, Plan};
 use super::propose::Proposal;
 use super::state::State;
-use super::voiding::Voiding;
+use super::voiding::VoidedApprovals;
 use super::{completion, correction, judge, level_6, references, shown};
 use crate::gates::following;
 use crate::shard::refuse::{self, CommandError};
@@ -35,7 +35,7 @@ use crate::store::Fatal;
 const AMENDMENTS_MAX: usize = 100;
 
 /// The open work item of an approval that shows actions.
-pub(crate) struct Amendable {
+pub(crate) struct AmendableApproval {
     approval: StepIndex,
     shown: Shown,
     /// The shown actions that are still in a list, in their order.
@@ -49,7 +49,7 @@ fn invalid(message: impl Into<String>) -> CommandError {
     Refusal::new(Code::Invalid, message.into()).into()
 }
 
-impl Amendable {
+impl AmendableApproval {
     pub(crate) fn of(facts: Facts<'_>, approval: StepIndex) -> Result<Option<Self>, Fatal> {
         let plan = Plan::of(facts)?;
         let Some(item) = &facts.head.steps[approval].item else { return Ok(None) };
@@ -253,7 +253,7 @@ impl Amendable {
     }
 
     /// Stores the amended lists. The caller applies the result.
-    fn record(&mut self, change: &mut Change, amendment: Amendment) -> Result<Voiding, CommandError> {
+    fn record(&mut self, change: &mut Change, amendment: Amendment) -> Result<VoidedApprovals, CommandError> {
         let facts = Facts::of(change);
         let mut context = Context::of(facts)?;
         if context.amendments.len() >= AMENDMENTS_MAX {
@@ -261,7 +261,7 @@ impl Amendable {
                 "People have changed these actions {AMENDMENTS_MAX} times. Approve or reject."
             )));
         }
-        let voiding = Voiding::of(facts, &self.plan, &amendment.old_actions().collect())?;
+        let voiding = VoidedApprovals::of(facts, &self.plan, &amendment.old_actions().collect())?;
         if let Some(step) = voiding.busy_step(facts) {
             let id = &facts.process.steps[step].id;
             let message =

@@ -50,7 +50,8 @@ pub(crate) fn of_claim(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Re
     }
     if level >= FeatureLevels::AMENDMENTS {
         let context = Context::of(facts)?;
-        let mut teller = Teller { facts, rules, context: &context, position, bytes_left: ARGUMENTS_BYTES_MAX };
+        let mut teller =
+            ClaimViewBuilder { facts, rules, context: &context, position, bytes_left: ARGUMENTS_BYTES_MAX };
         let rejections = teller.rejections()?;
         view.decisions = [teller.amendments()?, rejections].concat();
         view.definitions = Some(context.definitions(facts)?);
@@ -66,7 +67,7 @@ fn follows_settlement(facts: Facts<'_>, step: StepIndex) -> Result<bool, Fatal> 
     facts.journal.with_row(returned.revision, |row| row.events.iter().any(settles))
 }
 
-struct Teller<'a> {
+struct ClaimViewBuilder<'a> {
     facts: Facts<'a>,
     rules: &'a ToolRules,
     context: &'a Context,
@@ -74,7 +75,7 @@ struct Teller<'a> {
     bytes_left: u64,
 }
 
-impl Teller<'_> {
+impl ClaimViewBuilder<'_> {
     /// Returns the rejections that are still current.
     fn rejections(&mut self) -> Result<Vec<ActionDecision>, Fatal> {
         let Facts { head, journal, .. } = self.facts;

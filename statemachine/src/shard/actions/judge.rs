@@ -20,7 +20,7 @@ use sha2::{Digest, Sha256};
 
 use super::context::Context;
 use super::plan::{Action, ActionRow, Plan};
-use super::sentences::Judged;
+use super::sentences::EvaluatedCheck;
 use crate::shard::rules;
 use crate::shard::run::gates::Facts;
 use crate::shard::storage::read;
@@ -114,7 +114,7 @@ fn violations(facts: Facts<'_>, tool: &str, rule: &ActionRule, calls: &Calls) ->
         let is_summed = matches!(check.relation, Relation::AtMost | Relation::Below);
         let findings = calls.findings(facts, rule, check, operand.as_ref(), is_summed)?;
         if let Some(finding) = findings.iter().find(|finding| finding.holds != Some(true)) {
-            found.push(Judged { tool, check, operand, finding }.violation());
+            found.push(EvaluatedCheck { tool, check, operand, finding }.violation());
         }
     }
     Ok(found)
@@ -131,7 +131,7 @@ fn reasons(facts: Facts<'_>, tool: &str, rule: &ActionRule, tier: &Tier, calls: 
         let is_summed = matches!(check.relation, Relation::Above | Relation::AtLeast);
         let findings = calls.findings(facts, rule, check, operand.as_ref(), is_summed)?;
         if let Some(finding) = findings.iter().find(|finding| finding.holds != Some(false)) {
-            let judged = Judged { tool, check, operand, finding };
+            let judged = EvaluatedCheck { tool, check, operand, finding };
             found.push(reason(judged.reason(), judged.details()));
         }
     }

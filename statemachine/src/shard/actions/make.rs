@@ -28,9 +28,9 @@ use crate::shard::tools::check::CALLS_MAX;
 use crate::shard::tools::{CallRow, Calls, NewCall, receipts};
 use crate::store::Fatal;
 
-pub(crate) enum Next {
-    /// Nothing in the run stops the call. If it begins, [`Progressed::store`] follows.
-    Call(Box<NewCall>, Progressed),
+pub(crate) enum NextCall {
+    /// Nothing in the run stops the call. If it begins, [`ActionProgress::store`] follows.
+    Call(Box<NewCall>, ActionProgress),
     /// People have the step now.
     Asked,
     Finished,
@@ -39,14 +39,14 @@ pub(crate) enum Next {
 }
 
 /// What changes in the rows of the actions when a call begins.
-pub(crate) struct Progressed {
+pub(crate) struct ActionProgress {
     plan: Box<Plan>,
     number: u32,
     row: ActionRow,
     has_receipt: bool,
 }
 
-impl Progressed {
+impl ActionProgress {
     pub(crate) fn store(self, change: &mut Change, call: u32) -> Result<(), Fatal> {
         let step = self.row.made_in as StepIndex;
         self.plan.store(change);
@@ -62,20 +62,20 @@ pub(crate) fn next(
     step: StepIndex,
     number: u32,
     schema: Option<&str>,
-) -> Result<Next, Fatal> {
+) -> Result<NextCall, Fatal> {
     let facts = Facts::of(change);
     let mut plan = Plan::of(facts)?;
     let queue = plan.queue(facts, step);
     if facts.head.test {
-        return Ok(Next::Refused("A test run makes no action. Submit the step.".to_owned()));
+        return Ok(NextCall::Refused("A test run makes no action. Submit the step.".to_owned()));
     }
     if !queue.contains(&number) {
-        return Ok(Next::Refused(format!("The step has no action {number}.")));
+        return Ok(NextCall::Refused(format!("The step has no action {number}.")));
     }
     let action = Action::of(facts, number)?;
     let state = State::of(facts, &action.row)?;
     if state.is_finished() {
-        return Ok(Next::Finished);
+        return Ok(NextCall::Finished);
     }
     let mut progress = match progress(change, rules, &plan, step, &queue)? {
         Ok(progress) => progress,
@@ -86,12 +86,12 @@ pub(crate) fn next(
     }
     let next = queue[progress.finished];
     if next != number {
-        return Ok(Next::Refused(format!("Action {next} comes before action {number}, and is not done.")));
+        return Ok(NextCall::Refused(format!("Action {next} comes before action {number}, and is not done.")));
     }
     plan.progress.insert(position(step)?, progress);
     let calls = Calls::in_change(change, step)?;
     if calls.rows.iter().any(|row| row.is_running(&facts.head.steps[step])) {
-        return Ok(Next::Refused("A call of the step has no outcome. Record it with quorate_end_call.".to_owned()));
+        return Ok(NextCall::Refused("A call of the step has no outcome. Record it with quorate_end_call.".to_owned()));
     }
     let rule = rules.rule(&facts.process.steps[step].id, &action.call.tool);
     let rule = rule.ok_or_else(|| Fatal(format!("action {number} has passed without a rule")))?;
@@ -112,11 +112,11 @@ pub(crate) fn next(
     let has_threshold = rule.action().is_some_and(ActionRule::has_threshold);
     debug_assert!(new.is_approved || has_threshold, "an action begins without its approval");
     let has_receipt = rule.action().is_some_and(|rule| rule.receipt);
-    Ok(Next::Call(Box::new(new), Progressed { plan: Box::new(plan), number, row: action.row, has_receipt }))
+    Ok(NextCall::Call(Box::new(new), ActionProgress { plan: Box::new(plan), number, row: action.row, has_receipt }))
 }
 
-fn stop(change: &mut Change, step: StepIndex, question: Question) -> Result<Next, Fatal> {
-    ask(change, step, question).map(|()| Next::Asked)
+fn stop(change: &mut Change, step: StepIndex, question: Question) -> Result<NextCall, Fatal> {
+    ask(change, step, question).map(|()| NextCall::Asked)
 }
 
 /// Replaces the references to earlier results by their values. Returns why that is not possible.

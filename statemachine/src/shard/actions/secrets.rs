@@ -29,7 +29,7 @@ pub fn pointers(rule: Option<&ActionRule>, definition: Option<&Object>, argument
     }
     let amounts = rule.into_iter().flat_map(ActionRule::amounts).flat_map(|amount| [amount.at, amount.currency]);
     let money = amounts.filter(|it| it.starts_with('/')).flat_map(|pattern| places(arguments, &pattern)).collect();
-    let mut search = Search { root: schema.unwrap_or(&Value::Null), declared, money, found: Vec::new() };
+    let mut search = SecretSearch { root: schema.unwrap_or(&Value::Null), declared, money, found: Vec::new() };
     search.visit(arguments, "", schema.into_iter().collect(), false);
     search.found
 }
@@ -81,7 +81,7 @@ fn has_mark(schema: &Value) -> bool {
     }
 }
 
-struct Search<'a> {
+struct SecretSearch<'a> {
     root: &'a Value,
     /// The pointers that `show` declares.
     declared: BTreeSet<String>,
@@ -90,7 +90,7 @@ struct Search<'a> {
     found: Vec<String>,
 }
 
-impl<'a> Search<'a> {
+impl<'a> SecretSearch<'a> {
     fn visit(&mut self, value: &Value, pointer: &str, schemas: Vec<&'a Value>, is_in_secret: bool) {
         if self.money.contains(pointer) || value.is_null() {
             return;

@@ -11,7 +11,7 @@ use quorate_views::Raw;
 
 use crate::shard::tools::objection::Violation;
 
-pub(super) struct Judged<'a> {
+pub(super) struct EvaluatedCheck<'a> {
     pub(super) tool: &'a str,
     pub(super) check: &'a Check,
     /// The constant, or the value in run data.
@@ -19,7 +19,7 @@ pub(super) struct Judged<'a> {
     pub(super) finding: &'a Finding,
 }
 
-impl Judged<'_> {
+impl EvaluatedCheck<'_> {
     /// Describes a failed check of `require`.
     pub(super) fn violation(&self) -> Violation {
         let text = format!("{}, but the rule requires that it {}.", self.fact(), self.predicate());

@@ -13,7 +13,7 @@ use quorate_proto::tools::{ToolCall, ToolRule, ToolRules};
 use quorate_views::View as _;
 use quorate_views::actions::{self as views, Action as ActionView, Actions, PassedOver, Show};
 
-use super::amend::Amendable;
+use super::amend::AmendableApproval;
 use super::context::Context;
 use super::decisions::Round;
 use super::effects::{self, Takeover};
@@ -21,7 +21,7 @@ use super::names::Names;
 use super::plan::{Action, ActionRow, Plan};
 use super::shown::{self, BoundCall};
 use super::state::State;
-use super::voiding::Voiding;
+use super::voiding::VoidedApprovals;
 use super::{expiry, judge, references, secrets};
 use crate::shard::people::four_eyes;
 use crate::shard::questions::ask;
@@ -220,7 +220,7 @@ impl<'a> View<'a> {
             fields.set(Actions::MADE, self.actions(&made, None, None)?).set(Actions::CALLS, self.calls(&shown)?);
             fields.set(Actions::REASONS, self.reasons(Some(&process.steps[step].id))?);
             fields.set(Actions::UNSEEN_TOOLS, texts(shown::unseen_tools(process, &self.rules, step)));
-            let voiding = Voiding::of(self.facts, &self.plan, &present)?;
+            let voiding = VoidedApprovals::of(self.facts, &self.plan, &present)?;
             let ids = |steps: &[StepIndex]| texts(steps.iter().map(|step| &process.steps[*step].id));
             set_list(&mut fields, Actions::VOIDS, ids(&voiding.given));
             set_list(&mut fields, Actions::RETURNS_TO, ids(&voiding.before(self.facts, step)));
@@ -303,7 +303,7 @@ impl<'a> View<'a> {
         let drafts = self.plan.lists.keys().filter_map(|position| self.plan.draft(facts.head, *position));
         let drafted: BTreeSet<_> = drafts.flat_map(super::plan::List::numbers).collect();
         let open = shown.and_then(|shown| facts.head.open_item(shown.item));
-        let amendable = open.map(|(step, _)| Amendable::of(facts, step)).transpose()?.flatten();
+        let amendable = open.map(|(step, _)| AmendableApproval::of(facts, step)).transpose()?.flatten();
         let mut all = Vec::new();
         for number in numbers {
             let action = Action::of(facts, *number)?;

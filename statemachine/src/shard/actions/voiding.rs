@@ -19,7 +19,7 @@ use crate::shard::run::head::StepState;
 use crate::shard::tools::calls::{CallKind, Calls};
 use crate::store::Fatal;
 
-pub(super) struct Voiding {
+pub(super) struct VoidedApprovals {
     /// The approvals that have shown one of the actions, and count.
     pub(super) given: Vec<StepIndex>,
     /// The approvals that are open, and follow none of the given ones.
@@ -28,7 +28,7 @@ pub(super) struct Voiding {
     undone: BTreeSet<StepIndex>,
 }
 
-impl Voiding {
+impl VoidedApprovals {
     pub(super) fn of(facts: Facts<'_>, plan: &Plan, actions: &BTreeSet<u32>) -> Result<Self, Fatal> {
         let mut given = Vec::new();
         let mut open = Vec::new();

@@ -27,7 +27,7 @@ const RUN_BYTES_MAX: u64 = 1 << 20;
 const CALLS_MAX: usize = 200;
 
 /// A claim, with what happened during it.
-struct Try {
+struct RecordedClaim {
     revision: RunRevision,
     claim: Claim,
     /// Calls that may write have their number.
@@ -39,7 +39,7 @@ struct Try {
 }
 
 struct Case {
-    claimed: Try,
+    claimed: RecordedClaim,
     work: WorkRecord,
     /// The approval, and the note if it has rejected.
     decision: Option<(u32, Option<String>)>,
@@ -58,7 +58,7 @@ pub(crate) fn of_step(
     let (definition, journal) = (definitions.of(store, &head)?, Journal::new(store, run));
     let process = &definition.process;
     let Some(step) = process.step_index(id) else { return Ok(Vec::new()) };
-    let mut walk = Walk { process, step, position: position(step)?, claimed: None, cases: Vec::new() };
+    let mut walk = CaseCollector { process, step, position: position(step)?, claimed: None, cases: Vec::new() };
     for revision in 1..=head.revision {
         let row = journal.row(revision)?;
         for event in &row.events {
@@ -100,15 +100,15 @@ pub(crate) fn of_step(
     Ok(shown)
 }
 
-struct Walk<'a> {
+struct CaseCollector<'a> {
     process: &'a Process,
     step: StepIndex,
     position: u32,
-    claimed: Option<Try>,
+    claimed: Option<RecordedClaim>,
     cases: Vec<Case>,
 }
 
-impl Walk<'_> {
+impl CaseCollector<'_> {
     #[expect(clippy::wildcard_enum_match_arm, reason = "most events say nothing about one step")]
     fn event(&mut self, revision: RunRevision, row: &JournalRow, event: &Event) {
         let own = self.position;
@@ -122,8 +122,13 @@ impl Walk<'_> {
                     key: 0,
                     expires: *expires,
                 };
-                self.claimed =
-                    Some(Try { revision, claim, calls: Vec::new(), proposals: BTreeMap::new(), fixed: Vec::new() });
+                self.claimed = Some(RecordedClaim {
+                    revision,
+                    claim,
+                    calls: Vec::new(),
+                    proposals: BTreeMap::new(),
+                    fixed: Vec::new(),
+                });
             }
             // If a person completes the step now, that is no agent's result.
             Event::Escalated { step, .. } | Event::Asked { step, .. } if *step == own => self.claimed = None,
@@ -177,7 +182,7 @@ impl Walk<'_> {
     }
 }
 
-impl Try {
+impl RecordedClaim {
     fn actions(&self) -> Vec<Value> {
         let action = |number: &u32| {
             let (ToolCall { tool, arguments, .. }, mut fields) = (self.proposals.get(number)?, Object::new());

@@ -22,7 +22,7 @@ use crate::shard::run::event::{Event, Record, Started, WorkRecord};
 use crate::shard::run::gates;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::rows::Definition;
-use crate::shard::submission::accept::{Submitted, accept};
+use crate::shard::submission::accept::{SubmittedWork, accept};
 use crate::shard::tools::check::{self, Permission};
 use crate::shard::tools::{Calls, conceal};
 use crate::shard::view;
@@ -65,7 +65,7 @@ pub struct NotAccepted {
 }
 
 /// What a shard would do with a call that may write.
-pub enum Begun {
+pub enum TrialCall {
     Made,
     /// The agent gets the result of the call with this number. Numbers start at 1.
     Repeated(u32),
@@ -163,26 +163,26 @@ impl<'a> Trial<'a> {
     }
 
     /// Begins a call in the trial. If the call is made, it ends with `outcome`.
-    pub fn begin_call(&mut self, call: &ToolCall, in_try: Try, outcome: CallOutcome) -> Result<Begun, Fatal> {
+    pub fn begin_call(&mut self, call: &ToolCall, in_try: Try, outcome: CallOutcome) -> Result<TrialCall, Fatal> {
         match check::permission(&self.change, &self.draft.controls.tools, &self.calls, call, Some(in_try))? {
             Permission::Make(mut row) => {
                 row.learn(CallNews::Ended(outcome), 0);
                 self.calls.rows.push(*row);
                 self.change.rows.put(&self.calls.key(), self.calls.encode());
-                Ok(Begun::Made)
+                Ok(TrialCall::Made)
             }
             Permission::Repeat(number) => {
                 if let Some(row) = self.calls.get_mut(number).filter(|row| row.outcome() == CallOutcome::Done) {
                     row.details.seen_in = Some(in_try.number);
                 }
-                Ok(Begun::Repeated(number))
+                Ok(TrialCall::Repeated(number))
             }
             Permission::Propose => {
                 let rules = &self.draft.controls.tools;
                 let proposed = propose::add(&mut self.change, rules, self.draft.step, call, Some(in_try), None)?;
-                Ok(proposed.map_or_else(|objection| Begun::Refused(objection.for_model()), Begun::Proposed))
+                Ok(proposed.map_or_else(|objection| TrialCall::Refused(objection.for_model()), TrialCall::Proposed))
             }
-            Permission::Refused(objection) => Ok(Begun::Refused(objection.for_model())),
+            Permission::Refused(objection) => Ok(TrialCall::Refused(objection.for_model())),
         }
     }
 
@@ -199,7 +199,7 @@ impl<'a> Trial<'a> {
             &self.change,
             step,
             work,
-            &Submitted { by: AGENT, is_person: false, submission, check: None },
+            &SubmittedWork { by: AGENT, is_person: false, submission, check: None },
             u64::MAX,
         ) {
             Ok(_) => Ok(None),

@@ -16,7 +16,7 @@ use quorate_views::{Fields, Lenient};
 use super::entries;
 use super::rows::ListedCall;
 use crate::key_bytes::range;
-use crate::shard::access::Sight;
+use crate::shard::access::RunVisibility;
 use crate::shard::run::change::SERVER;
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::journal::Journal;
@@ -40,7 +40,7 @@ fn end_of(at: Timestamp) -> CallKey {
 pub(crate) fn page(
     store: &dyn Read,
     org: &str,
-    sight: Option<&Sight>,
+    sight: Option<&RunVisibility>,
     filter: &CallFilter,
     after: Option<CallKey>,
     limit: usize,
@@ -113,7 +113,7 @@ pub(crate) fn first(
 }
 
 /// The rows of a deleted run go a little later than its head.
-fn is_shown(store: &dyn Read, sight: Option<&Sight>, run: RunId) -> Result<bool, Fatal> {
+fn is_shown(store: &dyn Read, sight: Option<&RunVisibility>, run: RunId) -> Result<bool, Fatal> {
     Ok(read::any_head(store, run)?.is_some() && sight.map_or(Ok(true), |sight| sight.shows_run(store, run))?)
 }
 

@@ -4,16 +4,16 @@ use quorate_proto::limits::Clearance;
 use quorate_proto::shard::Token;
 use quorate_proto::{Code, Refusal, Reply};
 
-use super::tool_calls::{Asked, REVISIONS_MAX, call_refused, check_none_runs, check_not_held, refuse_call};
+use super::tool_calls::{REVISIONS_MAX, RequestedCall, call_refused, check_none_runs, check_not_held, refuse_call};
 use super::{Call, CommandResult};
-use crate::shard::actions::make::{self, Next};
+use crate::shard::actions::make::{self, NextCall};
 use crate::shard::actions::propose;
 use crate::shard::catch_up::catch_up;
 use crate::shard::refuse;
 use crate::shard::run::change::Change;
 use crate::shard::tools::Calls;
 
-pub(super) fn propose(call: &Call, mut change: Change, token: &Token, asked: Asked) -> CommandResult {
+pub(super) fn propose(call: &Call, mut change: Change, token: &Token, asked: RequestedCall) -> CommandResult {
     check_size(&change)?;
     let rules = &call.rules(&change.head.process)?.controls.tools;
     match propose::add(&mut change, rules, token.step as usize, &asked.call, asked.in_try, asked.schema.clone())? {
@@ -61,19 +61,19 @@ pub(super) fn begin(
     }
     let rules = &call.rules(&change.head.process)?.controls.tools;
     match make::next(&mut change, rules, step, action, schema)? {
-        Next::Call(new, progressed) => {
+        NextCall::Call(new, progressed) => {
             super::admission::begin(call, change, token, *new, clearance, |change, number| {
                 progressed.store(change, number)
             })
         }
-        Next::Asked => {
+        NextCall::Asked => {
             catch_up(&mut change)?;
             call.finish(change, Reply::CallEnded { is_escalated: true })
         }
-        Next::Finished => {
+        NextCall::Finished => {
             let message = format!("Do not make this call. Action {action} is done or skipped. Go on with the next.");
             Err(refuse::conflict("action_finished", &message).into())
         }
-        Next::Refused(reason) => Err(call_refused(&reason).into()),
+        NextCall::Refused(reason) => Err(call_refused(&reason).into()),
     }
 }

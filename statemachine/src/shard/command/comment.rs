@@ -43,14 +43,14 @@ pub(super) fn execute(call: &Call, run: RunId, comment: &Comment) -> CommandResu
     (row.questions, row.comments) = (open, row.comments + 1);
     for OpenQuestion { question, by } in answered {
         let Some((step, _)) = change.head.open_item(question.item) else { continue };
-        change.tell_with(ANSWER, step, Receivers::of(&by), details.clone());
+        change.queue_notice_with(ANSWER, step, Receivers::of(&by), details.clone());
     }
     if let Some(question) = &comment.question {
         let by = caller.person.clone().map_or_else(|| Assigned::Identity(caller.id.clone()), Assigned::Person);
         let open = OpenQuestion { question: question.clone(), by };
         row.questions.retain(|earlier| *earlier != open);
         row.questions.push(open);
-        change.tell_with(QUESTION, 0, Receivers::of(&question.to), details);
+        change.queue_notice_with(QUESTION, 0, Receivers::of(&question.to), details);
     }
     row.store(&mut change);
     let reply = Reply::Run(change.run_revision());

@@ -9,7 +9,7 @@ use quorate_proto::{Code, FeatureLevels, Refusal, WorkItemId};
 
 use super::return_step::{self, Calling};
 use super::{Call, CommandResult, work};
-use crate::shard::actions::amend::Amendable;
+use crate::shard::actions::amend::AmendableApproval;
 use crate::shard::actions::{by_hand, skip};
 use crate::shard::limits::{forecast, late};
 use crate::shard::people::{choosers, four_eyes};
@@ -28,7 +28,7 @@ use crate::shard::run::head::ItemHead;
 use crate::shard::run::{data, rework};
 use crate::shard::steps::item;
 use crate::shard::storage::read;
-use crate::shard::submission::accept::{self, Submitted};
+use crate::shard::submission::accept::{self, SubmittedWork};
 use crate::store::Fatal;
 
 /// Executes a person's decision on an open work item.
@@ -133,8 +133,8 @@ fn no_action(decision: &Decision) -> Refusal {
     )
 }
 
-fn amendable(change: &Change, step: StepIndex) -> Result<Amendable, Fatal> {
-    Amendable::of(Facts::of(change), step)?.ok_or_else(|| Fatal("an amendment without actions".to_owned()))
+fn amendable(change: &Change, step: StepIndex) -> Result<AmendableApproval, Fatal> {
+    AmendableApproval::of(Facts::of(change), step)?.ok_or_else(|| Fatal("an amendment without actions".to_owned()))
 }
 
 /// The first of two people closes her work item, and the second one gets a new item with the same question.
@@ -201,7 +201,7 @@ fn complete_escalated(
     let escalation = escalated.map(|check| data::escalation(check.at, &change.journal)).transpose()?;
     let with_candidate =
         escalation.as_ref().filter(|_| given.output.is_none()).map(|e| complement(given, &e.candidate));
-    let submitted = Submitted {
+    let submitted = SubmittedWork {
         by: &call.caller().id,
         is_person: true,
         submission: with_candidate.as_ref().unwrap_or(given),

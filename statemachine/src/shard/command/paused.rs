@@ -21,19 +21,24 @@ use crate::store::Fatal;
 /// The length of a parked step's pause, which needs an end. If the writes are still paused then, the step is parked again.
 const PARKED_FOR: Span = Span(7 * 24 * 3_600_000);
 
-pub(super) enum Stop {
+pub(super) enum BlockingPause {
     /// No agent may make the call.
     OfCall(PauseScope),
     /// The pause stops only this caller. Another agent may make the call.
     OfCaller(PauseScope),
 }
 
-pub(super) fn of_call(call: &Call, change: &Change, tool: &str) -> Result<Option<Stop>, Fatal> {
+pub(super) fn of_call(call: &Call, change: &Change, tool: &str) -> Result<Option<BlockingPause>, Fatal> {
     Ok(find(&pauses::get(call.store, &change.head.org)?, call, change, tool, None))
 }
 
 /// Returns the pause that stops an action. Also `None` for an action that cannot begin anyway.
-pub(super) fn of_action(call: &Call, change: &Change, step: StepIndex, number: u32) -> Result<Option<Stop>, Fatal> {
+pub(super) fn of_action(
+    call: &Call,
+    change: &Change,
+    step: StepIndex,
+    number: u32,
+) -> Result<Option<BlockingPause>, Fatal> {
     let pauses = pauses::get(call.store, &change.head.org)?;
     if pauses.scopes.is_empty() {
         return Ok(None);
@@ -49,15 +54,15 @@ fn find(
     change: &Change,
     tool: &str,
     proposer: Option<&str>,
-) -> Option<Stop> {
+) -> Option<BlockingPause> {
     let agents: Vec<_> = proposer.into_iter().chain([change.head.started_by.as_str()]).collect();
-    let of_call = pauses.of_call(&change.head.process, tool, &agents).cloned().map(Stop::OfCall);
-    of_call.or_else(|| pauses.of_caller(call.caller()).cloned().map(Stop::OfCaller))
+    let of_call = pauses.of_call(&change.head.process, tool, &agents).cloned().map(BlockingPause::OfCall);
+    of_call.or_else(|| pauses.of_caller(call.caller()).cloned().map(BlockingPause::OfCaller))
 }
 
 /// Gives the step back without counting that.
-pub(super) fn end_claim(call: &Call, mut change: Change, step: StepIndex, pause: &Stop) -> CommandResult {
-    let (Stop::OfCall(scope) | Stop::OfCaller(scope)) = pause;
+pub(super) fn end_claim(call: &Call, mut change: Change, step: StepIndex, pause: &BlockingPause) -> CommandResult {
+    let (BlockingPause::OfCall(scope) | BlockingPause::OfCaller(scope)) = pause;
     // The end of the claim would make the outcome of a running call unknown.
     if Calls::in_change(&change, step)?.rows.iter().any(|row| row.is_running(&change.head.steps[step])) {
         let message = format!("Do not make this call. {} Record the outcome of the running call.", scope.sentence());
@@ -68,7 +73,7 @@ pub(super) fn end_claim(call: &Call, mut change: Change, step: StepIndex, pause:
     tools::after_claim(&mut change, step)?;
     // The gate of the step may have closed during the claim.
     blocking::enforce(&mut change)?;
-    if matches!(pause, Stop::OfCall(_)) && change.head.steps[step].state == Some(StepState::Ready) {
+    if matches!(pause, BlockingPause::OfCall(_)) && change.head.steps[step].state == Some(StepState::Ready) {
         change.emit(Event::Paused { step: position, until: call.at.plus(PARKED_FOR) })?;
         let key =
             Key::ParkedStep { org: change.head.org.clone(), scope: scope.to_string(), run: change.head.run, position };

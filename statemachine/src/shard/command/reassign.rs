@@ -6,7 +6,7 @@ use quorate_proto::{Assigned, Reassign, share_name};
 
 use super::{Call, CommandResult};
 use crate::shard::people::assignee::is_assignee;
-use crate::shard::people::four_eyes::{Excluded, Reason, is_approval};
+use crate::shard::people::four_eyes::{ExcludedPeople, ExclusionReason, is_approval};
 use crate::shard::people::{choosers, marks, reassign};
 use crate::shard::questions::pending::PendingQuestion;
 use crate::shard::questions::respondent::Respondent;
@@ -29,16 +29,16 @@ pub(super) fn execute(call: &Call, Reassign { item, to, reason, announced }: &Re
     if !call.manages(&change.head)? && reassign::widens_readers(&change, to)? {
         return Err(refuse::group_of_restricted_item().into());
     }
-    let excluded = Excluded::with(call.store, &change.head, change.process(), step, false)?;
+    let excluded = ExcludedPeople::with(call.store, &change.head, change.process(), step, false)?;
     let person = (!matches!(to, Assigned::Group(_))).then(|| to.name());
-    if let Some(reason) = excluded.reason(person).filter(|reason| **reason != Reason::Chooser) {
+    if let Some(reason) = excluded.reason(person).filter(|reason| **reason != ExclusionReason::Chooser) {
         return Err(refuse::excluded_assignee(&reason.to_string()).into());
     }
     // She gains nothing by passing on an item that is hers alone.
     let gains_nothing = is_own
         && marks::get(call.store, &change.head, step)?.taken_from.is_none()
         && !share_name(&choosers::get(call.store, &change.head, change.process(), step)?, caller.own_names())
-        && Excluded::of(call.store, &change.head, change.process(), step)?.reason(caller.own_names()).is_none();
+        && ExcludedPeople::of(call.store, &change.head, change.process(), step)?.reason(caller.own_names()).is_none();
     let names: Vec<_> = caller.own_names().filter(|_| !gains_nothing).map(str::to_owned).collect();
     let excludes_choosers = is_approval(change.process(), step) || pending.excludes_choosers(&change)?;
     if rules.second_person && excludes_choosers && share_name(&names, person) {
@@ -48,12 +48,12 @@ pub(super) fn execute(call: &Call, Reassign { item, to, reason, announced }: &Re
     reassign::emit(&mut change, step, (&from, to), reason)?;
     match announced {
         0 => {}
-        1 => change.tell("work_opened", step, Receivers::of(to)),
+        1 => change.queue_notice("work_opened", step, Receivers::of(to)),
         count => {
             let mut details = Object::new();
             details.set("by", caller.person.as_deref().unwrap_or(&caller.id)).set("reason", reason.as_str());
             details.set("count", u64::from(*count));
-            change.tell_with("work_reassigned", step, Receivers::of(to), details);
+            change.queue_notice_with("work_reassigned", step, Receivers::of(to), details);
         }
     }
     call.catch_up_and_finish(change)

@@ -24,7 +24,7 @@ pub(super) fn request(call: &Call, run: RunId, reason: &str) -> CommandResult {
     change.emit(Event::StopRequested { reason: reason.to_owned() })?;
     let place = Pointer { revision: change.head.revision, index: 0 };
     let operators = change.with_owners(Receivers::default().and_group(change.version()?.operators))?;
-    change.tell_with("stop_requested", 0, operators, details(call, reason));
+    change.queue_notice_with("stop_requested", 0, operators, details(call, reason));
     let reply = Reply::Run(change.run_revision());
     let (mut writes, reply) = call.finish(change, reply)?;
     writes.put(&key, codec::encode(&place));
@@ -43,7 +43,7 @@ pub(super) fn decline(call: &Call, run: RunId, reason: &str) -> CommandResult {
     let key = stop_key(&change.head);
     change.emit(Event::StopDeclined { reason: reason.to_owned() })?;
     let requester = change.head.initiator.as_ref().map(Receivers::of).unwrap_or_default();
-    change.tell_with("stop_declined", 0, requester, details(call, reason));
+    change.queue_notice_with("stop_declined", 0, requester, details(call, reason));
     let reply = Reply::Run(change.run_revision());
     let (mut writes, reply) = call.finish(change, reply)?;
     writes.delete(&key);

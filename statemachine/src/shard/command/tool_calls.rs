@@ -25,7 +25,7 @@ use crate::store::Fatal;
 /// A run with this many changes records no more reads, refusals and repeats.
 pub(super) const REVISIONS_MAX: u64 = 10_000;
 
-pub(super) struct Asked {
+pub(super) struct RequestedCall {
     pub(super) call: ToolCall,
     pub(super) in_try: Option<Try>,
     pub(super) schema: Option<String>,
@@ -38,7 +38,7 @@ pub(super) fn record(call: &Call, token: &Token, entry: &CallEntry) -> CommandRe
 }
 
 fn record_with(call: &Call, token: &Token, entry: &CallEntry, clearance: &Clearance) -> CommandResult {
-    let new = |call, in_try, schema| Asked { call, in_try, schema, description: None };
+    let new = |call, in_try, schema| RequestedCall { call, in_try, schema, description: None };
     // The proposer has done this too, unless the rules have changed since.
     match conceal::entry(call.store, &call.caller().org, token, entry.clone())? {
         CallEntry::Cleared(entry, clearance) => record_with(call, token, &entry, &clearance),
@@ -50,7 +50,7 @@ fn record_with(call: &Call, token: &Token, entry: &CallEntry, clearance: &Cleara
         CallEntry::BeginWithDefinition(tool_call, in_try, schema, definition) => {
             let description =
                 Some(event(token.step, ToolEvent::Described { tool: tool_call.tool.clone(), definition }));
-            begin(call, token, Asked { description, ..new(tool_call, Some(in_try), Some(schema)) }, clearance)
+            begin(call, token, RequestedCall { description, ..new(tool_call, Some(in_try), Some(schema)) }, clearance)
         }
         CallEntry::Withdraw { action } => super::actions::withdraw(call, token, action),
         CallEntry::BeginAction { action, schema } => {
@@ -118,7 +118,12 @@ pub(super) fn check_none_runs(
 }
 
 /// People see the attempt, unless the journal is full.
-pub(super) fn refuse_call(change: &Change, token: &Token, asked: Asked, objection: &Objection) -> CommandResult {
+pub(super) fn refuse_call(
+    change: &Change,
+    token: &Token,
+    asked: RequestedCall,
+    objection: &Objection,
+) -> CommandResult {
     let reason = objection.for_model();
     let refusal = call_refused(&reason);
     if reached_limit(change)?.is_some() {
@@ -132,7 +137,7 @@ pub(super) fn refuse_call(change: &Change, token: &Token, asked: Asked, objectio
     Err(CommandError::Recorded { run: token.run, events, refusal })
 }
 
-fn begin(call: &Call, token: &Token, asked: Asked, clearance: &Clearance) -> CommandResult {
+fn begin(call: &Call, token: &Token, asked: RequestedCall, clearance: &Clearance) -> CommandResult {
     let (change, step) = call.open_token(token)?;
     let run_rules = call.rules(&change.head.process)?;
     let rules = &run_rules.controls.tools;

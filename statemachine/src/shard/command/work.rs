@@ -17,7 +17,7 @@ use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::data;
 use crate::shard::run::event::{CheckEscalation, Event};
-use crate::shard::submission::accept::{Submitted, accept, complete, work_record};
+use crate::shard::submission::accept::{SubmittedWork, accept, complete, work_record};
 use crate::shard::submission::verdict::{CheckResult, Verdict, judge};
 use crate::store::Fatal;
 
@@ -34,7 +34,7 @@ pub(super) fn submit(
 ) -> CommandResult {
     let evaluated = work.check.as_ref().zip(call.write.evaluation.as_ref());
     let verdict = evaluated.map(|(check, evaluation)| (judge(check, evaluation, call.at), evaluation));
-    let submitted = Submitted {
+    let submitted = SubmittedWork {
         by: &call.caller().id,
         is_person: call.caller().kind == CallerKind::Human,
         submission,

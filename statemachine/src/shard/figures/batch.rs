@@ -17,19 +17,19 @@ pub const RUNS_MAX: usize = 256;
 const ROWS_MAX: u64 = 5000;
 
 /// The next batch of an organization.
-pub struct Pending {
+pub struct PendingBatch {
     pub batch: FigureBatch,
     /// Whether another batch follows.
     pub has_more: bool,
 }
 
-impl Pending {
+impl PendingBatch {
     pub fn is_empty(&self) -> bool {
         self.batch.changed.is_empty() && self.batch.new.is_empty()
     }
 }
 
-pub fn next(store: &dyn Read, definitions: &Definitions, org: &str) -> Result<Pending, Fatal> {
+pub fn next(store: &dyn Read, definitions: &Definitions, org: &str) -> Result<PendingBatch, Fatal> {
     let mut marks = Vec::new();
     for (key, counted) in store.scan(range(Tag::Uncounted.prefix().text(org), None), false, RUNS_MAX + 1)? {
         let Some(Key::Uncounted { run, .. }) = Key::decode(&key) else {
@@ -48,7 +48,7 @@ pub fn before_deletion(
     definitions: &Definitions,
     org: &str,
     runs: &[RunId],
-) -> Result<Pending, Fatal> {
+) -> Result<PendingBatch, Fatal> {
     let mut marks = Vec::new();
     for run in runs {
         marks.extend(read::row::<u64>(store, &mark_key(org, *run))?.map(|counted| (*run, counted)));
@@ -63,13 +63,13 @@ fn compute(
     org: &str,
     marks: &[(RunId, u64)],
     newer: &[RunsKey],
-) -> Result<Pending, Fatal> {
+) -> Result<PendingBatch, Fatal> {
     let number = cursor(store, org)?.batches + 1;
     let mut batch = FigureBatch { org: org.to_owned(), number, ..FigureBatch::default() };
     let changed = count(store, definitions, marks.iter().copied(), &mut batch)?;
     let new = count(store, definitions, newer.iter().map(|place| (place.run, 0)), &mut batch)?;
     let has_more = changed.len() < marks.len() || new.len() < newer.len();
-    Ok(Pending { batch: FigureBatch { changed, new, ..batch }, has_more })
+    Ok(PendingBatch { batch: FigureBatch { changed, new, ..batch }, has_more })
 }
 
 /// Adds the first runs to the tallies of the batch, and returns them.

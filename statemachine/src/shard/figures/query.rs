@@ -50,7 +50,7 @@ fn version_counts(
     store: &dyn Read,
     scope: &FigureScope,
     version: u32,
-    pending: &batch::Pending,
+    pending: &batch::PendingBatch,
 ) -> Result<FigureCounts, Fatal> {
     let key = |day| Key::Tally { org: scope.org.clone(), process: scope.process.clone(), version, day };
     let mut counts = FigureCounts { is_behind: pending.has_more, ..FigureCounts::default() };

@@ -45,7 +45,7 @@ pub(super) fn tally(store: &dyn Read, definitions: &Definitions, head: &Head, co
         return Ok(Tally::new());
     }
     let (definition, journal) = (definitions.of(store, head)?, Journal::new(store, head.run));
-    let mut walk = Walk {
+    let mut walk = JournalWalker {
         process: &definition.process,
         started: head.started_at,
         attempts: BTreeMap::new(),
@@ -69,7 +69,7 @@ pub(super) fn tally(store: &dyn Read, definitions: &Definitions, head: &Head, co
 }
 
 /// Follows a journal from its start.
-struct Walk<'a> {
+struct JournalWalker<'a> {
     process: &'a Process,
     started: Timestamp,
     /// The open attempt of each step.
@@ -121,7 +121,7 @@ pub(super) fn elapsed_ms(from: Timestamp, to: Timestamp) -> u64 {
     u64::try_from(to.0.saturating_sub(from.0)).unwrap_or(0)
 }
 
-impl Walk<'_> {
+impl JournalWalker<'_> {
     fn add(&mut self, counter: Counter, count: i64) {
         if self.is_counting {
             add_counts(&mut self.tally, [(counter, count)]);

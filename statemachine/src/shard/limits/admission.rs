@@ -17,7 +17,7 @@ use super::{other_clusters, recount};
 use crate::shard::actions::lineage;
 use crate::shard::actions::plan::{Action, Plan};
 use crate::shard::actions::skip;
-use crate::shard::questions::seen::Accepted;
+use crate::shard::questions::seen::LimitAcceptances;
 use crate::shard::questions::waivers::{Waiver, Waivers};
 use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
@@ -42,7 +42,7 @@ pub(crate) enum CallAdmission {
     Wait(String, Option<Span>),
 }
 
-struct Judge<'a> {
+struct AdmissionCheck<'a> {
     facts: Facts<'a>,
     new: &'a NewCall,
     /// The number of the claim.
@@ -85,7 +85,7 @@ pub(crate) fn of(
     }
     let facts = Facts::of(change);
     let plan = Plan::of(facts)?;
-    let mut judge = Judge {
+    let mut judge = AdmissionCheck {
         facts,
         new,
         claim,
@@ -217,7 +217,7 @@ pub(super) fn identity_of_action(
     Ok(canonical(&parts.into()))
 }
 
-impl Judge<'_> {
+impl AdmissionCheck<'_> {
     fn add_limit(&mut self, bound: BoundLimit<'_>, announces: bool) -> Result<(), Fatal> {
         let BoundLimit { name, limit, .. } = bound;
         let NewCall { row, call, is_approved, .. } = self.new;
@@ -235,7 +235,7 @@ impl Judge<'_> {
             return Ok(());
         }
         let candidates = self.waivers.acceptances(action).filter(|it| it.seen.digest == bound.digest());
-        let accepted = Accepted::of(self.facts, self.rules, self.plan, candidates)?;
+        let accepted = LimitAcceptances::of(self.facts, self.rules, self.plan, candidates)?;
         if accepted.is_enough() && self.allowed_by.is_empty() {
             self.allowed_by.extend(accepted.people().cloned());
         }
@@ -271,7 +271,7 @@ impl Judge<'_> {
     }
 
     /// Stops the call, or lets it wait, if the proposer has found a counter full. Returns whether all have room.
-    fn judge_room(&mut self, bound: BoundLimit<'_>, demands: &[Demand], accepted: &Accepted) -> bool {
+    fn judge_room(&mut self, bound: BoundLimit<'_>, demands: &[Demand], accepted: &LimitAcceptances) -> bool {
         let mut full: Vec<_> = demands.iter().filter_map(|demand| Some((demand, self.found_full(demand)?))).collect();
         // The forms of a value are one cause.
         full.sort_by_key(|(demand, full)| (&demand.counter.currency, std::cmp::Reverse(full.used)));

@@ -100,7 +100,7 @@ fn probes(change: &Change, rules: &RunRules, item: u32, reader: &Caller) -> Resu
 }
 
 /// What the shards have answered about the counters of some probes.
-pub struct Counted {
+pub struct CounterReadings {
     /// A missing counter is empty.
     pub counters: BTreeMap<CounterId, Full>,
     pub is_complete: bool,
@@ -108,7 +108,7 @@ pub struct Counted {
 
 /// One counter, just before an action.
 #[derive(Clone, Copy)]
-struct Level<'a> {
+struct CounterLevel<'a> {
     demand: &'a Demand,
     /// The amount used, including the earlier actions of the work item.
     used: Amount,
@@ -117,8 +117,8 @@ struct Level<'a> {
 }
 
 /// Returns the findings for the probes of one work item, in the order of its actions.
-pub fn findings(probes: &[&Probe], counted: &Counted) -> Vec<LimitFinding> {
-    let mut levels = BTreeMap::<&CounterId, Level<'_>>::new();
+pub fn findings(probes: &[&Probe], counted: &CounterReadings) -> Vec<LimitFinding> {
+    let mut levels = BTreeMap::<&CounterId, CounterLevel<'_>>::new();
     let mut warnings = Vec::new();
     let mut others = BTreeMap::new();
     for probe in probes {
@@ -157,17 +157,17 @@ pub fn findings(probes: &[&Probe], counted: &Counted) -> Vec<LimitFinding> {
 
 /// Returns the fullest counter of the action in each of its currencies.
 fn add_action<'a>(
-    levels: &mut BTreeMap<&'a CounterId, Level<'a>>,
+    levels: &mut BTreeMap<&'a CounterId, CounterLevel<'a>>,
     probe: &'a Probe,
-    counted: &Counted,
-) -> BTreeMap<&'a String, Level<'a>> {
-    let mut fullest = BTreeMap::<_, Level<'a>>::new();
+    counted: &CounterReadings,
+) -> BTreeMap<&'a String, CounterLevel<'a>> {
+    let mut fullest = BTreeMap::<_, CounterLevel<'a>>::new();
     for demand in &probe.demands {
         let stored = counted.counters.get(&demand.counter).map(|full| full.used).unwrap_or_default();
-        let new = Level { demand, used: stored, total: stored, first_action: probe.action };
+        let new = CounterLevel { demand, used: stored, total: stored, first_action: probe.action };
         let level = levels.entry(&demand.counter).or_insert(new);
         let total = level.total.checked_add(demand.amount).unwrap_or(Amount::MAX);
-        *level = Level { demand, used: level.total, total, ..*level };
+        *level = CounterLevel { demand, used: level.total, total, ..*level };
         if fullest.get(&demand.counter.currency).is_none_or(|known| known.total < total) {
             fullest.insert(&demand.counter.currency, *level);
         }
@@ -185,7 +185,7 @@ fn finding_of(probe: &Probe, state: LimitState) -> LimitFinding {
     }
 }
 
-fn past_limit(probe: &Probe, level: &Level<'_>, counted: &Counted) -> LimitFinding {
+fn past_limit(probe: &Probe, level: &CounterLevel<'_>, counted: &CounterReadings) -> LimitFinding {
     if probe.period.is_some() {
         return with_numbers(probe, LimitState::Full, level);
     }
@@ -198,7 +198,11 @@ fn past_limit(probe: &Probe, level: &Level<'_>, counted: &Counted) -> LimitFindi
     }
 }
 
-fn with_numbers(probe: &Probe, state: LimitState, Level { demand, used, .. }: &Level<'_>) -> LimitFinding {
+fn with_numbers(
+    probe: &Probe,
+    state: LimitState,
+    CounterLevel { demand, used, .. }: &CounterLevel<'_>,
+) -> LimitFinding {
     let text = |amount| demand.unit.money(amount).map_or(amount, |money| money.amount).to_number().as_str().to_owned();
     LimitFinding {
         used: (!probe.is_restricted).then(|| text(*used)),

@@ -30,7 +30,7 @@ use crate::store::{Fatal, Read, Store};
 /// Maximum number of pending late uses in one answer.
 pub const PENDING_MAX: usize = 256;
 
-struct Counted<'a> {
+struct LateCall<'a> {
     call: &'a ToolCall,
     /// Tells its use from the others in a counter.
     identity: String,
@@ -48,7 +48,7 @@ pub(crate) fn learn(change: &mut Change, step: StepIndex, row: &mut CallRow, new
     }
     let ToolEvent::Begun { call, rule, .. } = view::event_at(&change.journal, row.begun)? else { return Ok(()) };
     let is_approved = rule.as_ref().is_some_and(is_approved);
-    count(change, step, &Counted { call: &call, identity: row.key(), at: row.details.at, is_approved })
+    count(change, step, &LateCall { call: &call, identity: row.key(), at: row.details.at, is_approved })
 }
 
 /// Counts a step's open actions against the limits before a person completes it herself. She may have made each of them.
@@ -73,7 +73,7 @@ pub(crate) fn count_by_hand(change: &mut Change, step: StepIndex, number: u32) -
     let Some(rule) = rule.filter(|rule| !rule.limits.is_empty()) else { return Ok(()) };
     let is_approved = !tiers::given(facts, &Plan::of(facts)?, rule, number)?.is_empty();
     let identity = identity_by_hand(change.head.run, number);
-    count(change, step, &Counted { call: &call, identity, at: change.at, is_approved })
+    count(change, step, &LateCall { call: &call, identity, at: change.at, is_approved })
 }
 
 pub(super) fn identity_by_hand(run: RunId, action: u32) -> String {
@@ -86,7 +86,7 @@ pub(super) fn is_approved(rule: &Object) -> bool {
     rule.approved_in.is_present() || rule.allowed_by.is_some()
 }
 
-fn count(change: &mut Change, step: StepIndex, counted: &Counted<'_>) -> Result<(), Fatal> {
+fn count(change: &mut Change, step: StepIndex, counted: &LateCall<'_>) -> Result<(), Fatal> {
     if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
         return Ok(());
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use agentprocess::json::Object;
 use quorate_proto::{RunId, RunsKey, codec};
 
-use super::search_terms::{Wanted, first_terms};
+use super::search_terms::{SearchTerms, first_terms};
 use crate::key_bytes::range;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::run::head::Head;
@@ -25,7 +25,7 @@ pub(crate) fn of_arguments(arguments: &Object) -> BTreeSet<String> {
 
 /// The terms that a call must have to be found by a text.
 pub fn of_search(text: &str) -> BTreeSet<String> {
-    let Wanted { terms, prefix, .. } = Wanted::new(text);
+    let SearchTerms { terms, prefix, .. } = SearchTerms::new(text);
     terms.into_iter().chain(prefix).collect()
 }
 
@@ -53,7 +53,7 @@ pub(crate) fn add(
 
 /// Whether the calls of a run have all words of a text. The last one can be the start of a word.
 pub(crate) fn has_words(store: &dyn Read, run: RunId, text: &str) -> Result<bool, Fatal> {
-    let Wanted { terms, prefix, .. } = Wanted::new(text);
+    let SearchTerms { terms, prefix, .. } = SearchTerms::new(text);
     if (terms.is_empty() && prefix.is_none()) || count(store, run)? == 0 {
         return Ok(false);
     }

@@ -6,7 +6,7 @@ use quorate_views::Fields;
 use quorate_views::run::ListedRun;
 
 use super::run_lists::{RunList, RunLists};
-use crate::shard::access::Sight;
+use crate::shard::access::RunVisibility;
 use crate::shard::run::data;
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
@@ -41,7 +41,7 @@ pub fn runs_page(
 
 pub(crate) fn page_within(
     store: &dyn Read,
-    (org, sight): (&str, Option<&Sight>),
+    (org, sight): (&str, Option<&RunVisibility>),
     filter: &RunFilter,
     after: Option<&RunsKey>,
     limit: usize,

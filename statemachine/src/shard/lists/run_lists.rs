@@ -3,7 +3,7 @@
 //! All run lists have the same order, so each can jump to the next run of another (a leapfrog join). The list with the fewest runs
 //! decides the cost, whatever the order of the conditions.
 //!
-//! The runs that a reader may read are one more such condition ([`Readable`]).
+//! The runs that a reader may read are one more such condition ([`ReadableRuns`]).
 //!
 //! For example, one list has the runs 9, 7, 4 and 2, and another has 8 and 4. The first offers 9, and the second answers with 8. The
 //! first jumps to 7, the second to 4, and the first confirms 4 as a match.
@@ -15,7 +15,7 @@ use agentprocess::time::Timestamp;
 use quorate_proto::{Page, RunsKey};
 
 use crate::rights;
-use crate::shard::access::{Processes, Sight};
+use crate::shard::access::{Processes, RunVisibility};
 use crate::shard::storage::keys::{Facet, Key};
 use crate::shard::storage::ranges::{runs_by_process, runs_range};
 use crate::store::{Fatal, Read};
@@ -26,7 +26,7 @@ const ROWS_PER_PAGE_MAX: usize = 20_000;
 const ROWS_PER_LOOKUP: usize = 20;
 const ROWS_PER_SCAN_MIN: usize = 16;
 const ROWS_PER_SCAN_MAX: usize = 1024;
-/// See [`Readable`].
+/// See [`ReadableRuns`].
 const HIDDEN_IN_A_ROW_MAX: usize = 12;
 
 /// A run list, with the rows that were read ahead.
@@ -55,8 +55,8 @@ impl RunList {
 ///
 /// An organization can have hundreds of processes, and most runs are in open ones. So a page begins with the list of all runs, less
 /// those of the hidden processes. It opens the list of each other process only when it meets many hidden runs in a row.
-struct Readable<'a> {
-    sight: &'a Sight<'a>,
+struct ReadableRuns<'a> {
+    sight: &'a RunVisibility<'a>,
     any_of: Condition,
     /// The list of all runs and the hidden ones, until `any_of` has the other processes.
     difference: Option<(RunList, Condition)>,
@@ -68,7 +68,7 @@ pub struct RunLists<'a> {
     org: &'a str,
     rows_read: usize,
     rows_max: usize,
-    readable: Option<Readable<'a>>,
+    readable: Option<ReadableRuns<'a>>,
 }
 
 impl<'a> RunLists<'a> {
@@ -77,12 +77,12 @@ impl<'a> RunLists<'a> {
     }
 
     /// Limits the page to the runs in `sight`. `process` is the one that its conditions ask for.
-    pub(crate) fn within(mut self, sight: Option<&'a Sight<'a>>, process: Option<&str>) -> Result<Self, Fatal> {
+    pub(crate) fn within(mut self, sight: Option<&'a RunVisibility<'a>>, process: Option<&str>) -> Result<Self, Fatal> {
         let Some(sight) = sight.filter(|sight| process.is_none_or(|process| !sight.shows(process))) else {
             return Ok(self);
         };
         let any_of = self.open(rights::principals(sight.caller).map(Facet::Reader));
-        let mut readable = Readable { sight, any_of, difference: None };
+        let mut readable = ReadableRuns { sight, any_of, difference: None };
         match (process, &sight.processes) {
             (Some(_), _) => {}
             (None, Processes::Except(hidden)) => {
@@ -102,14 +102,18 @@ impl<'a> RunLists<'a> {
         lists
     }
 
-    fn add_shown_processes(&mut self, readable: &mut Readable) -> Result<(), Fatal> {
+    fn add_shown_processes(&mut self, readable: &mut ReadableRuns) -> Result<(), Fatal> {
         let shown = readable.sight.shown_in(self.store, &runs_by_process(self.org))?;
         readable.any_of.extend(self.open(shown.into_iter().map(Facet::Process)));
         readable.difference = None;
         Ok(())
     }
 
-    fn first_readable(&mut self, readable: &mut Readable, mut from: Bound<RunsKey>) -> Result<Option<RunsKey>, Fatal> {
+    fn first_readable(
+        &mut self,
+        readable: &mut ReadableRuns,
+        mut from: Bound<RunsKey>,
+    ) -> Result<Option<RunsKey>, Fatal> {
         if let Some((all, hidden)) = &mut readable.difference {
             for _ in 0..HIDDEN_IN_A_ROW_MAX {
                 let Some(next) = self.first(all, from)? else { return Ok(None) };

@@ -11,9 +11,9 @@ use quorate_proto::{Caller, Page, RunCount, RunId, RunListItem, RunSearch, RunsK
 
 use super::run_lists::{Condition, RunList, RunLists, place_of};
 use super::search_index::{input_words, words};
-use super::search_terms::{Wanted, folded_inputs, input_terms};
+use super::search_terms::{SearchTerms, folded_inputs, input_terms};
 use super::{call_terms, list, reindex};
-use crate::shard::access::Sight;
+use crate::shard::access::RunVisibility;
 use crate::shard::people::follow_up;
 use crate::shard::people::subject::subject;
 use crate::shard::people::{four_eyes, refused_calls, requester};
@@ -72,7 +72,7 @@ pub fn search_page(
 pub(crate) fn page_within(
     store: &dyn Read,
     definitions: &Definitions,
-    (org, sight): (&str, Option<&Sight>),
+    (org, sight): (&str, Option<&RunVisibility>),
     search: Search<'_>,
     page: (Option<&RunsKey>, usize),
     at: Timestamp,
@@ -86,7 +86,7 @@ pub(crate) fn page_within(
 
 pub(crate) fn count(
     store: &dyn Read,
-    (org, sight): (&str, Option<&Sight>),
+    (org, sight): (&str, Option<&RunVisibility>),
     search: Search<'_>,
 ) -> Result<RunCount, Fatal> {
     let version = search.version;
@@ -99,7 +99,7 @@ pub(crate) fn count(
 /// A row for each run that matches. `row` can leave a run out.
 fn matching<T>(
     store: &dyn Read,
-    (org, sight): (&str, Option<&Sight>),
+    (org, sight): (&str, Option<&RunVisibility>),
     Search { fields: search, needs_refused_call, .. }: Search<'_>,
     (after, limit): (Option<&RunsKey>, usize),
     row: impl Fn(RunId) -> Result<Option<T>, Fatal>,
@@ -107,8 +107,8 @@ fn matching<T>(
     let newest = search.before.map(|started| RunsKey { started, run: LAST_RUN });
     let after = after.copied().max(newest);
     let has_terms = reindex::is_complete(store)?;
-    let Wanted { terms, mut prefix, substrings } =
-        if has_terms { Wanted::new(&search.text) } else { by_words(&search.text) };
+    let SearchTerms { terms, mut prefix, substrings } =
+        if has_terms { SearchTerms::new(&search.text) } else { by_words(&search.text) };
     let mut conditions: Vec<Condition> =
         conditions(search, terms).into_iter().map(|any| any.into_iter().map(RunList::stored).collect()).collect();
     if needs_refused_call {
@@ -157,10 +157,10 @@ pub fn run(
 }
 
 /// What a text means while some runs have only the words of feature level 1.
-fn by_words(text: &str) -> Wanted {
+fn by_words(text: &str) -> SearchTerms {
     let mut terms: Vec<_> = words(text).collect();
     let prefix = terms.pop();
-    Wanted { terms, prefix, substrings: Vec::new() }
+    SearchTerms { terms, prefix, substrings: Vec::new() }
 }
 
 fn has_all(store: &dyn Read, run: RunId, substrings: &[String]) -> Result<bool, Fatal> {

@@ -161,7 +161,7 @@ pub fn folded_inputs(inputs: &Object) -> String {
 
 /// What a run must have to be found by a text.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Wanted {
+pub(crate) struct SearchTerms {
     pub(crate) terms: Vec<String>,
     /// The start of one more term.
     pub(crate) prefix: Option<String>,
@@ -169,7 +169,7 @@ pub(crate) struct Wanted {
     pub(crate) substrings: Vec<String>,
 }
 
-impl Wanted {
+impl SearchTerms {
     pub(crate) fn new(text: &str) -> Self {
         let (mut wanted, parts) = (Self::default(), parts(text));
         let count = parts.len();

@@ -6,7 +6,7 @@ use std::ops::Range;
 use quorate_proto::{Caller, CallerKind, WorkKey};
 
 use super::assignee::is_assignee;
-use super::four_eyes::Excluded;
+use super::four_eyes::ExcludedPeople;
 use super::marks;
 use crate::digest::key_after;
 use crate::key_bytes::range;
@@ -18,7 +18,7 @@ use crate::store::{Fatal, Read, Row};
 /// One read of a list skips about this many items at most.
 const SKIPPED_MAX: usize = 5000;
 
-pub(crate) struct Decidable {
+pub(crate) struct DecidableItems {
     pub(crate) rows: Vec<Row>,
     /// The key at which the read gave up, if it did so before it had enough rows.
     pub(crate) cut: Option<WorkKey>,
@@ -31,7 +31,7 @@ pub(crate) fn scan(
     caller: &Caller,
     mut list: Range<Vec<u8>>,
     limit: usize,
-) -> Result<Decidable, Fatal> {
+) -> Result<DecidableItems, Fatal> {
     let mut batch = store.scan(list.clone(), false, limit)?;
     let has_items = caller.kind == CallerKind::Human && !batch.is_empty();
     let has_rows = |tag: Tag| -> Result<bool, Fatal> {
@@ -39,7 +39,7 @@ pub(crate) fn scan(
     };
     let has_rules = has_rows(Tag::FourEyes)? || has_rows(Tag::Limited)?;
     if !has_rules && !has_rows(Tag::ItemMarks)? {
-        return Ok(Decidable { rows: batch, cut: None });
+        return Ok(DecidableItems { rows: batch, cut: None });
     }
     let mut rows = Vec::new();
     let mut skipped = 0;
@@ -56,17 +56,17 @@ pub(crate) fn scan(
                 rows.push(row);
             }
             if rows.len() == limit || skipped == SKIPPED_MAX {
-                return Ok(Decidable { rows, cut: (skipped == SKIPPED_MAX).then_some(place) });
+                return Ok(DecidableItems { rows, cut: (skipped == SKIPPED_MAX).then_some(place) });
             }
         }
         batch = store.scan(list.clone(), false, limit)?;
     }
-    Ok(Decidable { rows, cut: None })
+    Ok(DecidableItems { rows, cut: None })
 }
 
 fn is_excluded(store: &dyn Read, definitions: &Definitions, caller: &Caller, place: WorkKey) -> Result<bool, Fatal> {
     let head = read::any_head(store, place.run)?;
     let head = head.ok_or_else(|| Fatal(format!("run {}: a work row without its work", place.run)))?;
-    let excluded = Excluded::of(store, &head, &definitions.of(store, &head)?.process, place.position as usize)?;
+    let excluded = ExcludedPeople::of(store, &head, &definitions.of(store, &head)?.process, place.position as usize)?;
     Ok(excluded.reason(caller.own_names()).is_some() || !is_assignee(store, caller, &head, place.position as usize)?)
 }

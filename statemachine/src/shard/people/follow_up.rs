@@ -140,7 +140,7 @@ fn tell_owners(change: &mut Change, before: &Head, position: u32) -> Result<(), 
     if matters {
         // Without owners, the operators get it.
         let owners = change.with_owners(Receivers::default())?;
-        change.tell_with(POSSIBLY_TWICE, position as usize, owners, Object::new());
+        change.queue_notice_with(POSSIBLY_TWICE, position as usize, owners, Object::new());
     }
     Ok(())
 }

@@ -38,7 +38,7 @@ use crate::store::{Fatal, Read, Store};
 const ASSISTANT: &str = "assistant:";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Reason {
+pub enum ExclusionReason {
     Requester,
     /// The requester, because the server has handed the item to a deputy.
     Deputy,
@@ -54,7 +54,7 @@ pub enum Reason {
     Corrector,
 }
 
-impl fmt::Display for Reason {
+impl fmt::Display for ExclusionReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Requester => f.write_str("This approval excludes the person who requested the run."),
@@ -74,9 +74,9 @@ impl fmt::Display for Reason {
 
 /// The people who may not decide a work item, each with all known names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Excluded(Vec<(Vec<String>, Reason)>);
+pub struct ExcludedPeople(Vec<(Vec<String>, ExclusionReason)>);
 
-impl Excluded {
+impl ExcludedPeople {
     /// Returns the people who are excluded from the open work item of a step.
     pub(crate) fn of(store: &dyn Read, head: &Head, process: &Process, step: StepIndex) -> Result<Self, Fatal> {
         let is_with_deputy =
@@ -101,7 +101,7 @@ impl Excluded {
         // Last, so that a reason which outlasts a reassignment is found first.
         if rules.second_person && approval.is_some() {
             let names = choosers::get(store, head, process, step)?;
-            people.extend((!names.is_empty()).then_some((names, Reason::Chooser)));
+            people.extend((!names.is_empty()).then_some((names, ExclusionReason::Chooser)));
         }
         Ok(Self(people))
     }
@@ -124,9 +124,9 @@ impl Excluded {
         }
         let id = &process.steps[step].id;
         if rules.get(id).is_some_and(|rule| rule.requester) {
-            people.push((requester(store, head)?, Reason::Requester));
+            people.push((requester(store, head)?, ExclusionReason::Requester));
         } else if is_deputy && is_approval(process, step) {
-            people.push((requester(store, head)?, Reason::Deputy));
+            people.push((requester(store, head)?, ExclusionReason::Deputy));
         }
         let excludes_worker =
             |one: &str, other: &str| controls.excluded.get(one).is_some_and(|rule| rule.workers_of.contains(other));
@@ -141,7 +141,11 @@ impl Excluded {
             let earlier = state.history.iter().filter(|_| excludes_worker(id, &other.id));
             for completion in earlier.chain(&state.current) {
                 if let Some(by) = actor(&journal, completion.at)? {
-                    let reason = if is_approval(process, position) { Reason::Approver } else { Reason::Worker };
+                    let reason = if is_approval(process, position) {
+                        ExclusionReason::Approver
+                    } else {
+                        ExclusionReason::Worker
+                    };
                     people.push((names_of(store, head, &by)?, reason(other.id.clone())));
                 }
             }
@@ -150,7 +154,7 @@ impl Excluded {
         for path in controls.excluded.get(id).into_iter().flat_map(|rule| &rule.people_in) {
             let Some(value) = facts.value(path)? else { continue };
             for named in value.as_array().unwrap_or(std::slice::from_ref(&value)).iter().filter_map(Value::as_str) {
-                people.push((vec![named.to_owned()], Reason::Named(path.clone())));
+                people.push((vec![named.to_owned()], ExclusionReason::Named(path.clone())));
             }
         }
         let is_tier = controls.tools.actions().any(|bound| bound.action.tier(id).is_some());
@@ -161,12 +165,12 @@ impl Excluded {
         let waivers = Waivers::of(facts, &plan, step)?;
         for other in controls.tools.other_tiers(id) {
             for by in waivers.renewals(facts, other)?.into_iter().flat_map(|(_, renewal)| &renewal.by) {
-                people.push((names_of(store, head, by)?, Reason::Approver(other.to_owned())));
+                people.push((names_of(store, head, by)?, ExclusionReason::Approver(other.to_owned())));
             }
         }
         if excludes_correctors(store, all_rules)? {
             for by in decisions::correctors(facts, &plan, &controls.tools, id)? {
-                people.push((names_of(store, head, &by)?, Reason::Corrector));
+                people.push((names_of(store, head, &by)?, ExclusionReason::Corrector));
             }
         }
         Ok(Self(people))
@@ -181,7 +185,7 @@ impl Excluded {
 
     #[must_use]
     pub(crate) fn without_approvers(mut self) -> Self {
-        self.0.retain(|(_, reason)| !matches!(reason, Reason::Approver(_)));
+        self.0.retain(|(_, reason)| !matches!(reason, ExclusionReason::Approver(_)));
         self
     }
 
@@ -190,7 +194,7 @@ impl Excluded {
     }
 
     /// Why the person with these identity ids and addresses is excluded.
-    pub fn reason<'a>(&self, person: impl IntoIterator<Item = &'a str>) -> Option<&Reason> {
+    pub fn reason<'a>(&self, person: impl IntoIterator<Item = &'a str>) -> Option<&ExclusionReason> {
         let person: Vec<_> = person.into_iter().collect();
         self.0.iter().find(|(names, _)| share_name(names, person.iter().copied())).map(|(_, reason)| reason)
     }
@@ -333,10 +337,10 @@ pub(crate) fn add_to_view(store: &dyn Read, head: &Head, process: &Process, view
     let journal = Journal::new(store, head.run);
     for (step, state) in head.steps.iter().enumerate() {
         let Some(item) = &state.item else { continue };
-        let excluded = Excluded::of(store, head, process, step)?.0.into_iter().map(|(names, reason)| {
+        let excluded = ExcludedPeople::of(store, head, process, step)?.0.into_iter().map(|(names, reason)| {
             let mut person = Object::new();
             person.set("names", list(names)).set("reason", reason.to_string());
-            person.set("asDeputy", matches!(reason, Reason::Deputy | Reason::Chooser));
+            person.set("asDeputy", matches!(reason, ExclusionReason::Deputy | ExclusionReason::Chooser));
             Value::from(person)
         });
         let excluded: Vec<_> = excluded.collect();

@@ -5,7 +5,7 @@ use agentprocess::time::Timestamp;
 use quorate_proto::released_texts::RELEASED_REASON;
 use quorate_proto::{Assigned, FeatureLevels, WorkKey, share_name};
 
-use super::four_eyes::{Excluded, approval_of, requester};
+use super::four_eyes::{ExcludedPeople, approval_of, requester};
 use super::marks::{self, Marks};
 use super::{choosers, review};
 use crate::digest::key_after;
@@ -49,7 +49,7 @@ pub(crate) fn widens_readers(change: &Change, to: &Assigned) -> Result<bool, Fat
 pub(crate) fn release(change: &mut Change, step: StepIndex, from: &Assigned, group: String) -> Result<(), Fatal> {
     let group = Assigned::Group(group);
     emit(change, step, (from, &group), RELEASED_REASON)?;
-    change.tell("work_opened", step, Receivers::of(&group));
+    change.queue_notice("work_opened", step, Receivers::of(&group));
     Ok(())
 }
 
@@ -133,7 +133,7 @@ fn hand_over_item(
     }
     let is_guarded = approval_of(store, &head, change.process(), step)?.is_some()
         && read::feature_level(store)? >= FeatureLevels::BINDINGS;
-    let excluded = |is_deputy| Excluded::with(store, &head, change.process(), step, is_deputy);
+    let excluded = |is_deputy| ExcludedPeople::with(store, &head, change.process(), step, is_deputy);
     let has_controls = read::feature_level(store)? >= FeatureLevels::CONTROLS;
     // Otherwise an excluded person could choose who decides.
     let is_absent_excluded = has_controls && excluded(false)?.reason([person.name()]).is_some();
@@ -147,7 +147,7 @@ fn hand_over_item(
     }
     choosers::add(&mut change, step, named_by)?;
     emit(&mut change, step, (person, deputy), DEPUTY_REASON)?;
-    change.tell("work_opened", step, Receivers::of(deputy));
+    change.queue_notice("work_opened", step, Receivers::of(deputy));
     let mut writes = finish_as_server(change)?;
     // The requester can be a member of the deputy group, or have a name that only the next token shows.
     if is_guarded && (marks.is_with_deputy || !share_name(&requester(store, &head)?, [person.name()])) {

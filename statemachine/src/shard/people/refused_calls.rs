@@ -43,7 +43,7 @@ pub(crate) fn update(change: &mut Change, writes: &mut WriteBatch) -> Result<boo
     writes.put(&key(&change.head), codec::encode(revision));
     // Without owners, the operators get it.
     let owners = change.with_owners(Receivers::default())?;
-    change.tell_with(REFUSED_CALL, step as usize, owners, Object::new());
+    change.queue_notice_with(REFUSED_CALL, step as usize, owners, Object::new());
     Ok(true)
 }
 

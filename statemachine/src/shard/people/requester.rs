@@ -62,7 +62,7 @@ pub(crate) fn after_end(store: &dyn Read, change: &mut Change, by: &str, writes:
         writes.delete(&key);
     }
     if by != change.head.started_by && read::feature_level(store)? >= FeatureLevels::REPAIRS {
-        change.tell_with("run_ended", 0, receivers, Object::new());
+        change.queue_notice_with("run_ended", 0, receivers, Object::new());
     }
     Ok(())
 }

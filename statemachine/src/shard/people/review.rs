@@ -10,7 +10,7 @@ use agentprocess::time::Timestamp;
 use agentprocess::{Process, StepIndex};
 use quorate_proto::{ApprovalReview, Assigned, RunId, RunState, WorkItemId};
 
-use super::four_eyes::Excluded;
+use super::four_eyes::ExcludedPeople;
 use super::marks::{self, Marks};
 use super::reassign;
 use super::reminders::add_rows;
@@ -36,8 +36,8 @@ pub struct OpenApproval {
     pub item: WorkItemId,
     pub assigned: Assigned,
     pub marks: Marks,
-    pub excluded: Excluded,
-    pub excluded_deputies: Excluded,
+    pub excluded: ExcludedPeople,
+    pub excluded_deputies: ExcludedPeople,
 }
 
 /// Goes through the marked items, and the open runs of the processes with exclusions, again and again.
@@ -66,8 +66,8 @@ impl Sweep {
                     org: head.org.clone(),
                     item: WorkItemId { run, number: item.number },
                     assigned: item.assigned.clone(),
-                    excluded: Excluded::with(store, &head, process, step, marks.is_with_deputy)?,
-                    excluded_deputies: Excluded::with(store, &head, process, step, true)?,
+                    excluded: ExcludedPeople::with(store, &head, process, step, marks.is_with_deputy)?,
+                    excluded_deputies: ExcludedPeople::with(store, &head, process, step, true)?,
                     marks,
                 });
             }

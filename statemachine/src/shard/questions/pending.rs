@@ -7,7 +7,7 @@ use quorate_proto::tools::CallOutcome;
 
 use super::ask;
 use super::table::{self, Check};
-use crate::shard::actions::amend::Amendable;
+use crate::shard::actions::amend::AmendableApproval;
 use crate::shard::actions::plan::Plan;
 use crate::shard::actions::{self, by_hand, skip};
 use crate::shard::people::four_eyes::is_approval;
@@ -77,7 +77,7 @@ impl PendingQuestion {
     /// Whether the state of the run allows this decision about the work item. The outcome of an earlier call can arrive after the question.
     pub(crate) fn is_possible(&self, change: &Change, answer: Answer) -> Result<bool, Fatal> {
         let action = self.question.as_ref().and_then(Question::stopped_action);
-        let amendable = || Amendable::of(Facts::of(change), self.step);
+        let amendable = || AmendableApproval::of(Facts::of(change), self.step);
         match (answer, action) {
             (Answer::Skip, Some(action)) => {
                 Ok(self.question.as_ref().is_some_and(Question::can_skip)

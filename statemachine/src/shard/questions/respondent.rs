@@ -22,7 +22,7 @@ use super::waivers::{self, StoredAnswer, Waiver};
 use crate::rights;
 use crate::shard::actions::plan::Plan;
 use crate::shard::people::assignee::is_assignee;
-use crate::shard::people::four_eyes::{self, Excluded, Reason};
+use crate::shard::people::four_eyes::{self, ExcludedPeople, ExclusionReason};
 use crate::shard::people::{choosers, marks};
 use crate::shard::restored;
 use crate::shard::run::advance::position;
@@ -119,13 +119,13 @@ impl<'a> Respondent<'a> {
             person.is_chooser = share_name(&choosers::get(*store, head, process, step)?, names());
             let approvals = approvals_of(change, rules, pending, &release)?;
             for (approval, scope) in &approvals {
-                let excluded = Excluded::with(*store, head, process, *approval, false)?;
+                let excluded = ExcludedPeople::with(*store, head, process, *approval, false)?;
                 let excluded = if *scope == Scope::Whole { excluded } else { excluded.without_approvers() };
                 person.excluded_from_approval = person.excluded_from_approval.or(excluded.reason(names()).cloned());
             }
             if !is_present && person.excluded_from_approval.is_none() {
                 let tier = level_6::renewed_tier(Facts::of(change), rules, step, pending.question.as_ref(), caller)?;
-                person.excluded_from_approval = tier.map(Reason::Approver);
+                person.excluded_from_approval = tier.map(ExclusionReason::Approver);
             }
             recorded_rules = rules_for_auditors(change, rules, &approvals, caller);
         }
@@ -224,7 +224,7 @@ pub(crate) fn ruling_in_advance(
         Some(AllowedBy::Group(group)) => caller.groups.contains(group),
         None => caller.groups.contains(&change.version()?.escalations),
     };
-    let excluded = Excluded::with(change.store, &change.head, change.process(), step, false)?;
+    let excluded = ExcludedPeople::with(change.store, &change.head, change.process(), step, false)?;
     respondent.person.obstacle = excluded.reason(caller.own_names()).cloned().map(Denial::Excluded);
     Ok(respondent.ruling(Answer::Return))
 }
@@ -277,7 +277,7 @@ pub(crate) fn obstacle(change: &Change, step: StepIndex, caller: &Caller) -> Res
     if let Some(group) = marks.taken_from.filter(|group| !caller.groups.contains(group)) {
         return Ok(Some(Denial::LeftGroup(group)));
     }
-    let excluded = Excluded::with(change.store, &change.head, change.process(), step, marks.is_with_deputy)?;
+    let excluded = ExcludedPeople::with(change.store, &change.head, change.process(), step, marks.is_with_deputy)?;
     Ok(excluded.reason(caller.own_names()).cloned().map(Denial::Excluded))
 }
 

@@ -74,13 +74,13 @@ struct Approver {
 }
 
 /// The people who have accepted that an action does not fit a limit.
-pub(crate) struct Accepted {
+pub(crate) struct LimitAcceptances {
     all: Vec<Approver>,
     /// Whether as many people have accepted as an answer to the question needs.
     is_enough: bool,
 }
 
-impl Accepted {
+impl LimitAcceptances {
     /// Keeps the candidates whose approval still counts.
     pub(crate) fn of<'a>(
         facts: Facts<'_>,

@@ -17,7 +17,7 @@ use self::Check::{
     Assignee, FourEyes, Manager, ManagerOrOnlyAssignee, NotBlind, NotChooser, NotOneByOne, Protection, Shown,
     TwoIfProtected, TwoIfSecondPerson,
 };
-use crate::shard::people::four_eyes::Reason;
+use crate::shard::people::four_eyes::ExclusionReason;
 use crate::shard::refuse;
 
 /// What the shard knows about the caller, for one question. The default is a stranger.
@@ -33,7 +33,7 @@ pub struct Person {
     pub manages: bool,
     pub is_requester: bool,
     /// Why she could not give an approval that the calls of the step need.
-    pub excluded_from_approval: Option<Reason>,
+    pub excluded_from_approval: Option<ExclusionReason>,
     /// She has reassigned the work item.
     pub is_chooser: bool,
     /// None of the limits that have stopped the call names her in its `allowed_by`.
@@ -78,8 +78,8 @@ pub enum Denial {
     NotManager,
     /// She took the work item from this group.
     LeftGroup(String),
-    Excluded(Reason),
-    ExcludedFromApproval(Reason),
+    Excluded(ExclusionReason),
+    ExcludedFromApproval(ExclusionReason),
     Requester,
     Chooser,
     /// The limit does not name the person. Only below feature level 7.

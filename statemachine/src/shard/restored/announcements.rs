@@ -35,7 +35,7 @@ use crate::shard::{Definitions, rules};
 use crate::store::{Fatal, Read, Store};
 
 /// What the stores have for the actions of one run, by the name of the object.
-pub type Found = BTreeMap<String, ForeignObject>;
+pub type FoundObjects = BTreeMap<String, ForeignObject>;
 
 /// An action that is fixed and not finished. It may still lack its approval.
 struct OpenAction {
@@ -91,9 +91,9 @@ pub fn wanted(store: &dyn Read) -> Result<Vec<(RunId, CallObjects)>, Fatal> {
 }
 
 /// Records the announced calls that were found for the runs of one shard. `now` is the time of the restore.
-pub fn record(store: &mut dyn Store, runs: &BTreeMap<RunId, Found>, now: Timestamp) -> Result<(), Fatal> {
+pub fn record(store: &mut dyn Store, runs: &BTreeMap<RunId, FoundObjects>, now: Timestamp) -> Result<(), Fatal> {
     // The clock of an idle shard can be days behind. An export of the audit log for the lost time must have these calls.
-    if let Some(last) = runs.values().flat_map(Found::values).filter_map(|object| object.at).max() {
+    if let Some(last) = runs.values().flat_map(FoundObjects::values).filter_map(|object| object.at).max() {
         let clock = read::clock(store)?.max(last.min(now));
         store.put(Key::Clock.encode(), codec::encode(&clock));
     }
@@ -107,7 +107,7 @@ fn open<'a>(store: &'a dyn Read, definitions: &Definitions, run: RunId) -> Resul
 }
 
 /// Each call gets a journal row of its own.
-fn record_run(store: &mut dyn Store, definitions: &Definitions, run: RunId, found: &Found) -> Result<(), Fatal> {
+fn record_run(store: &mut dyn Store, definitions: &Definitions, run: RunId, found: &FoundObjects) -> Result<(), Fatal> {
     let find = |wanted: &Announcement| found.get(&wanted.name).cloned();
     let numbers = fixed_actions(&open(store, definitions, run)?)?;
     let mut previous_time = None;

@@ -8,7 +8,7 @@ use quorate_views::View;
 
 use super::{Doubts, confirmed_steps, is_settled, lost};
 use crate::digest::key_after;
-use crate::shard::access::Sight;
+use crate::shard::access::RunVisibility;
 use crate::shard::lists::search;
 use crate::shard::questions::pending::PendingQuestion;
 use crate::shard::questions::respondent::Respondent;
@@ -32,7 +32,7 @@ const PASSED_ROWS_MAX: usize = 2000;
 pub(crate) fn page(
     store: &dyn Read,
     definitions: &Definitions,
-    (org, sight): (&str, Option<&Sight>),
+    (org, sight): (&str, Option<&RunVisibility>),
     filter: &RestoredFilter,
     reader: Option<&Caller>,
     (after, limit): (Option<&WorkKey>, usize),

@@ -126,12 +126,12 @@ impl<'a> Change<'a> {
     }
 
     /// Tells people about a step, except in a test run.
-    pub fn tell(&mut self, kind: &str, step: StepIndex, receivers: Receivers) {
-        self.tell_with(kind, step, receivers, item_details(&self.head, step));
+    pub fn queue_notice(&mut self, kind: &str, step: StepIndex, receivers: Receivers) {
+        self.queue_notice_with(kind, step, receivers, item_details(&self.head, step));
     }
 
     /// Queues a notice with these details instead of the step's work item.
-    pub fn tell_with(&mut self, kind: &str, step: StepIndex, receivers: Receivers, details: Object) {
+    pub fn queue_notice_with(&mut self, kind: &str, step: StepIndex, receivers: Receivers, details: Object) {
         if !self.head.test {
             self.notices.push(notification(&self.head, self.process(), (kind, self.at), step, receivers, details));
         }

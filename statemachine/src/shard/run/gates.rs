@@ -18,7 +18,7 @@ use super::data;
 use super::event::{Event, Record};
 use super::head::{Head, StepState};
 use super::journal::Journal;
-use crate::gates::{Graph, Needs, Ways, approval, cost, following};
+use crate::gates::{Graph, Needs, OpenRoutes, approval, cost, following};
 use crate::shard::actions::judge;
 use crate::shard::actions::plan::Plan;
 use crate::shard::storage::keys::Key;
@@ -207,7 +207,7 @@ pub(crate) fn check_route(
         *other != step && change.head.steps[*other].is_open() && process.steps[*other].branch.is_some()
     };
     let current: Vec<_> = [step].into_iter().chain((0..process.steps.len()).filter(is_beside)).collect();
-    let ways = Ways::new(&graph, &current);
+    let ways = OpenRoutes::new(&graph, &current);
     let facts = Facts::of(change).with_work(step, output);
     let met = facts.met(&graph)?;
     let routes = || work.next.targets().into_iter().zip(ways.next(step));
@@ -236,7 +236,7 @@ pub(crate) fn check_start(change: &Change) -> Result<Option<String>, Fatal> {
     }
     let graph = Graph::new(change.process(), gates).with_unknown_outputs();
     let facts = Facts::of(change);
-    Ways::new(&graph, &[]).stops(0, facts.met(&graph)?).map(|stops| facts.explain(&graph, stops)).transpose()
+    OpenRoutes::new(&graph, &[]).stops(0, facts.met(&graph)?).map(|stops| facts.explain(&graph, stops)).transpose()
 }
 
 /// Why the conditions of gates ask for an approval in this run.

@@ -74,7 +74,7 @@ pub(crate) fn end_lease(change: &mut Change, step: StepIndex) -> Result<(), Fata
         let mut details = Object::new();
         details.set("leasesEnded", u64::from(ended));
         change.notify(KIND, step, operators.clone(), details);
-        change.tell(KIND, step, operators);
+        change.queue_notice(KIND, step, operators);
     }
     Ok(())
 }

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::item::{escalation, handoff};
 use super::{give_backs, repeated_leases, unawaited};
 use crate::rights;
-use crate::shard::access::{Sight, processes_in, readers};
+use crate::shard::access::{RunVisibility, processes_in, readers};
 use crate::shard::lists::list::listed_head;
 use crate::shard::lists::search;
 use crate::shard::questions::offers;
@@ -153,7 +153,7 @@ pub(crate) fn page_within(
     store: &dyn Read,
     definitions: &Definitions,
     (org, list): (&str, &StuckList),
-    sight: Option<&Sight>,
+    sight: Option<&RunVisibility>,
     (after, limit): (Option<&WorkKey>, usize),
     at: Timestamp,
 ) -> Result<Page<WorkKey, WorkListItem>, Fatal> {
@@ -203,7 +203,7 @@ type Rows = (BTreeMap<WorkKey, Vec<u8>>, Option<WorkKey>);
 /// Merges the first rows of all ranges of a list.
 fn read_rows(
     store: &dyn Read,
-    (org, sight): (&str, Option<&Sight>),
+    (org, sight): (&str, Option<&RunVisibility>),
     list: &StuckList,
     (after, limit): (Option<&WorkKey>, usize),
 ) -> Result<Rows, Fatal> {
@@ -240,17 +240,18 @@ fn read_rows(
 
 fn ranges(
     store: &dyn Read,
-    (org, sight): (&str, Option<&Sight>),
+    (org, sight): (&str, Option<&RunVisibility>),
     list: &StuckList,
     after: Option<&WorkKey>,
 ) -> Result<Vec<Range<Vec<u8>>>, Fatal> {
     // `None` is the list of all processes.
-    let processes = |sight: Option<&Sight>, index, only: Option<&String>| -> Result<Vec<Option<String>>, Fatal> {
-        let Some(sight) = sight else { return Ok(vec![only.cloned()]) };
-        let shown = sight.shown_in(store, &index)?.into_iter();
-        Ok(shown.filter(|process| only.is_none_or(|only| only == process)).map(Some).collect())
-    };
-    let items = |sight: Option<&Sight>, one: &Assigned, only: Option<&String>| -> Result<Vec<_>, Fatal> {
+    let processes =
+        |sight: Option<&RunVisibility>, index, only: Option<&String>| -> Result<Vec<Option<String>>, Fatal> {
+            let Some(sight) = sight else { return Ok(vec![only.cloned()]) };
+            let shown = sight.shown_in(store, &index)?.into_iter();
+            Ok(shown.filter(|process| only.is_none_or(|only| only == process)).map(Some).collect())
+        };
+    let items = |sight: Option<&RunVisibility>, one: &Assigned, only: Option<&String>| -> Result<Vec<_>, Fatal> {
         let processes = processes(sight, items_by_process(org, one), only)?;
         Ok(processes.iter().map(|process| item_range(org, one, process.as_deref(), after)).collect())
     };

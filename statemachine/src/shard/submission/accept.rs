@@ -16,7 +16,7 @@ use crate::shard::tools::required;
 use crate::store::Fatal;
 
 /// Work that a caller submitted for an agent or task step.
-pub struct Submitted<'a> {
+pub struct SubmittedWork<'a> {
     /// Identity id of the caller.
     pub by: &'a str,
     pub is_person: bool,
@@ -39,7 +39,7 @@ pub fn accept(
     change: &Change,
     step: StepIndex,
     work: &Work,
-    Submitted { by, is_person, submission, check }: &Submitted,
+    SubmittedWork { by, is_person, submission, check }: &SubmittedWork,
     bytes_max: u64,
 ) -> Result<(Event, Target), CommandError> {
     let mut issues = IssueList::default();

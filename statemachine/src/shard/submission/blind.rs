@@ -22,7 +22,7 @@ use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Store};
 
 /// A verdict that people must not see yet.
-pub struct Hidden {
+pub struct HiddenVerdict {
     step: StepIndex,
     id: String,
     /// The place of its work.
@@ -53,7 +53,7 @@ pub(super) fn draw(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
     Ok(())
 }
 
-pub(crate) fn hidden(head: &Head, process: &Process, journal: &Journal) -> Result<Vec<Hidden>, Fatal> {
+pub(crate) fn hidden(head: &Head, process: &Process, journal: &Journal) -> Result<Vec<HiddenVerdict>, Fatal> {
     let mut found = Vec::new();
     for (step, state) in
         head.steps.iter().enumerate().filter(|(step, _)| head.ended.is_none() && is_advisory(process, *step))
@@ -67,7 +67,7 @@ pub(crate) fn hidden(head: &Head, process: &Process, journal: &Journal) -> Resul
         let is_drawn =
             |row: &JournalRow| matches!(row.events.get(work.at.index as usize + 1), Some(Event::VerdictHidden { .. }));
         if !head.steps.iter().enumerate().any(has_decided) && journal.with_row(work.at.revision, is_drawn)? {
-            found.push(Hidden { step, id: process.steps[step].id.clone(), place: work.at });
+            found.push(HiddenVerdict { step, id: process.steps[step].id.clone(), place: work.at });
         }
     }
     Ok(found)
@@ -92,17 +92,17 @@ pub(crate) fn shows_failure(head: &Head, process: &Process, journal: &Journal) -
 }
 
 /// The verdicts that a run hides now.
-pub fn of_run(store: &dyn Read, definitions: &Definitions, run: RunId) -> Result<Vec<Hidden>, Fatal> {
+pub fn of_run(store: &dyn Read, definitions: &Definitions, run: RunId) -> Result<Vec<HiddenVerdict>, Fatal> {
     let Some(head) = read::any_head(store, run)? else { return Ok(Vec::new()) };
     hidden(&head, &definitions.of(store, &head)?.process, &Journal::new(store, run))
 }
 
 /// Removes the hidden verdicts from a run view, or from the result of `claim`.
-pub fn hide_in_view(hidden: &[Hidden], view: &mut Value) {
+pub fn hide_in_view(hidden: &[HiddenVerdict], view: &mut Value) {
     fn field<'a>(value: &'a mut Value, name: &str) -> Option<&'a mut Value> {
         if let Value::Object(fields) = value { fields.get_mut(name) } else { None }
     }
-    for Hidden { id, .. } in hidden {
+    for HiddenVerdict { id, .. } in hidden {
         if let Some(Value::Object(record)) = [RunAnswer::DATA, Data::STEPS, id].into_iter().try_fold(&mut *view, field)
         {
             record.remove(record::Record::CHECK);
@@ -110,8 +110,8 @@ pub fn hide_in_view(hidden: &[Hidden], view: &mut Value) {
     }
 }
 
-pub(crate) fn hide_in_row(hidden: &[Hidden], revision: u64, row: &mut JournalRow) {
-    for Hidden { place, .. } in hidden.iter().filter(|it| it.place.revision == revision) {
+pub(crate) fn hide_in_row(hidden: &[HiddenVerdict], revision: u64, row: &mut JournalRow) {
+    for HiddenVerdict { place, .. } in hidden.iter().filter(|it| it.place.revision == revision) {
         if let Some(Event::Completed { record: Record::Work(work), .. }) = row.events.get_mut(place.index as usize) {
             work.check = None;
         }
@@ -122,7 +122,8 @@ pub(crate) fn hide_in_row(hidden: &[Hidden], revision: u64, row: &mut JournalRow
 pub fn samples(store: &dyn Read, definitions: &Definitions, run: RunId) -> Result<Vec<u32>, Fatal> {
     let Some(head) = read::any_head(store, run)? else { return Ok(Vec::new()) };
     let (journal, mut steps) = (Journal::new(store, run), Vec::new());
-    'verdicts: for Hidden { step, place, .. } in hidden(&head, &definitions.of(store, &head)?.process, &journal)? {
+    'verdicts: for HiddenVerdict { step, place, .. } in hidden(&head, &definitions.of(store, &head)?.process, &journal)?
+    {
         let step = position(step)?;
         for revision in place.revision + 1..=head.revision {
             if journal.row(revision)?.events.contains(&Event::SampleEnded { step }) {

@@ -13,7 +13,7 @@ use crate::store::{Fatal, Read};
 
 /// The run that submitted work belongs to, and the questions about it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Material {
+pub struct EvaluationInput {
     /// The step's instructions.
     pub instructions: String,
     /// The process document's body.
@@ -32,7 +32,7 @@ pub fn material(
     revision: &RunRevision,
     step: u32,
     bytes_max: u64,
-) -> Result<Material, Fatal> {
+) -> Result<EvaluationInput, Fatal> {
     let gone = || Fatal(format!("run {} is gone", revision.run));
     let (head, journal) = head_at(store, revision)?.ok_or_else(gone)?;
     let definition = definitions.of(store, &head)?;
@@ -43,7 +43,7 @@ pub fn material(
     let mut data = data::run_data(&head, &definition.process, &journal)?;
     let oldest_first = steps_by_age(&head).into_iter().map(|step| definition.process.steps[step].id.as_str());
     let truncated = truncate(&mut data, oldest_first, bytes_max);
-    Ok(Material {
+    Ok(EvaluationInput {
         instructions: work.instructions.clone(),
         body: definition.body.clone(),
         data,

@@ -66,7 +66,7 @@ pub fn judge(check: &Check, evaluation: &Evaluation, at: Timestamp) -> Verdict {
 }
 
 /// The result of one answer.
-struct Judged {
+struct JudgedAnswer {
     result: CheckResult,
     answer: Value,
     confidence: Option<Number>,
@@ -74,7 +74,7 @@ struct Judged {
     text: String,
 }
 
-impl Judged {
+impl JudgedAnswer {
     fn record(self, question: &Question) -> CheckAnswer {
         let kind = match question.kind {
             QuestionKind::YesNo { .. } => "yes_no",
@@ -92,13 +92,13 @@ impl Judged {
 }
 
 /// Judges each question of a check. `None` if an answer is missing or does not fit its question.
-fn judge_all(questions: &[Question], evaluation: &Evaluation) -> Option<Vec<Judged>> {
+fn judge_all(questions: &[Question], evaluation: &Evaluation) -> Option<Vec<JudgedAnswer>> {
     let answers = evaluation.answers.as_ref().filter(|answers| answers.len() == questions.len())?;
     let judged = questions.iter().zip(answers);
     judged.map(|(question, answer)| judge_answer(&question.kind, answer, &evaluation.thresholds)).collect()
 }
 
-fn judge_answer(question: &QuestionKind, answer: &Answer, defaults: &Thresholds) -> Option<Judged> {
+fn judge_answer(question: &QuestionKind, answer: &Answer, defaults: &Thresholds) -> Option<JudgedAnswer> {
     let sure = |given: &Number, needed: &Option<Number>| given >= needed.as_ref().unwrap_or(&defaults.confidence);
     Some(match (question, answer) {
         (QuestionKind::YesNo { pass, fail }, Answer::YesNo(probability)) => {
@@ -109,7 +109,7 @@ fn judge_answer(question: &QuestionKind, answer: &Answer, defaults: &Thresholds)
                 Some(_) | None => CheckResult::Fail,
             };
             let text = format!("{} ({})", if passes { "yes" } else { "no" }, rounded(probability));
-            Judged { result, answer: probability.clone().into(), confidence: None, text }
+            JudgedAnswer { result, answer: probability.clone().into(), confidence: None, text }
         }
         (QuestionKind::Choice { one_of, pass, unsure, confidence: needed }, Answer::Choice { name, confidence }) => {
             one_of.iter().find(|(known, _)| known == name)?;
@@ -121,7 +121,7 @@ fn judge_answer(question: &QuestionKind, answer: &Answer, defaults: &Thresholds)
                 CheckResult::Fail
             };
             let text = format!("{name} ({})", rounded(confidence));
-            Judged { result, answer: name.as_str().into(), confidence: Some(confidence.clone()), text }
+            JudgedAnswer { result, answer: name.as_str().into(), confidence: Some(confidence.clone()), text }
         }
         (QuestionKind::Rubric { levels, pass, confidence: needed }, Answer::Rubric { level, confidence }) => {
             let description = levels.get(*level)?;
@@ -133,7 +133,7 @@ fn judge_answer(question: &QuestionKind, answer: &Answer, defaults: &Thresholds)
                 CheckResult::Fail
             };
             let text = format!("level {level}: {description} ({})", rounded(confidence));
-            Judged { result, answer: (*level as u64).into(), confidence: Some(confidence.clone()), text }
+            JudgedAnswer { result, answer: (*level as u64).into(), confidence: Some(confidence.clone()), text }
         }
         (QuestionKind::YesNo { .. } | QuestionKind::Choice { .. } | QuestionKind::Rubric { .. }, _) => return None,
     })

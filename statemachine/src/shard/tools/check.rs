@@ -12,7 +12,7 @@ use quorate_proto::tools::{Approved, CallOutcome, CallResult, ToolCall, ToolRule
 use super::calls::CallKind;
 use super::conceal::{self, digest, digests};
 use super::objection::Objection;
-use super::repeats::{self, Plan};
+use super::repeats::{self, RepeatDecision};
 use super::{CallRow, Calls, view};
 use crate::shard::actions::{judge, plan, shown};
 use crate::shard::run::change::Change;
@@ -64,12 +64,12 @@ pub(crate) fn permission(
         repeats::plan_at_level_4(calls, &row, &change.head.steps[step])
     };
     let has_way_out =
-        matches!(plan, Plan::Ambiguous(_)) && read::feature_level(change.store)? >= FeatureLevels::QUESTIONS;
+        matches!(plan, RepeatDecision::Ambiguous(_)) && read::feature_level(change.store)? >= FeatureLevels::QUESTIONS;
     if has_way_out && in_try.is_none() {
         plan = repeats::plan(calls, &row, in_try, is_single, &refused_in_claim(change, calls)?);
     }
     let earlier = match plan {
-        Plan::Make { identity, effect } => {
+        RepeatDecision::Make { identity, effect } => {
             let row = CallRow { identity, effect, ..row };
             let reason = too_many(calls, rule, &row)
                 .or_else(|| misplaced_key(rule, call, in_try).map(|advice| Objection::Malformed { advice }))
@@ -77,17 +77,19 @@ pub(crate) fn permission(
             let reason = if reason.is_none() { not_shown(change, rule, calls, call, &row)? } else { reason };
             return Ok(reason.map_or_else(|| Permission::Make(Box::new(row)), Permission::Refused));
         }
-        Plan::Repeat(number) if in_try.is_some() => return Ok(Permission::Repeat(number)),
-        Plan::Repeat(number) | Plan::Unsettled(number) | Plan::Ambiguous(number) => number,
+        RepeatDecision::Repeat(number) if in_try.is_some() => return Ok(Permission::Repeat(number)),
+        RepeatDecision::Repeat(number) | RepeatDecision::Unsettled(number) | RepeatDecision::Ambiguous(number) => {
+            number
+        }
     };
     let relation = match plan {
-        Plan::Make { .. } | Plan::Repeat(_) => "An earlier try has made this call".to_owned(),
-        Plan::Unsettled(_) => format!("It repeats call {earlier}"),
+        RepeatDecision::Make { .. } | RepeatDecision::Repeat(_) => "An earlier try has made this call".to_owned(),
+        RepeatDecision::Unsettled(_) => format!("It repeats call {earlier}"),
         // Asking for it again would change nothing.
-        Plan::Ambiguous(_) if has_way_out && calls.get(earlier).is_some_and(|old| !old.state().is_done()) => {
+        RepeatDecision::Ambiguous(_) if has_way_out && calls.get(earlier).is_some_and(|old| !old.state().is_done()) => {
             format!("It differs from call {earlier} only in free arguments, so it may be a repeat. That call was made")
         }
-        Plan::Ambiguous(_) => format!(
+        RepeatDecision::Ambiguous(_) => format!(
             "It differs from call {earlier} only in free arguments, so it may be a repeat. If you mean a further call, ask for call \
              {earlier} again first, with the same arguments. That call was made"
         ),

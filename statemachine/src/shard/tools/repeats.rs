@@ -13,7 +13,7 @@ use crate::shard::run::head::StepHead;
 
 /// A number names an earlier call of the step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Plan {
+pub(super) enum RepeatDecision {
     /// Make the call, with the key of these parts.
     Make { identity: String, effect: u32 },
     /// An equal earlier call, with this number, has a result.
@@ -24,7 +24,7 @@ pub(super) enum Plan {
     Ambiguous(u32),
 }
 
-impl Plan {
+impl RepeatDecision {
     fn with_key_of(row: &CallRow) -> Self {
         Self::Make { identity: row.identity.clone(), effect: row.effect }
     }
@@ -37,7 +37,7 @@ pub(super) fn plan(
     in_try: Option<Try>,
     is_single: bool,
     asked_again: &BTreeSet<String>,
-) -> Plan {
+) -> RepeatDecision {
     if new.details.kind == CallKind::Read {
         return with_new_key(calls, new);
     }
@@ -54,25 +54,25 @@ pub(super) fn plan(
         return match old.outcome() {
             CallOutcome::Done if is_meant => continue,
             // An agent without tries can get the result only from the tool.
-            CallOutcome::Done if in_try.is_none() && is_safe(old) => Plan::with_key_of(old),
-            CallOutcome::Failed if is_meant || is_safe(old) => Plan::with_key_of(old),
-            CallOutcome::Unknown if is_safe(old) => Plan::with_key_of(old),
-            CallOutcome::Done | CallOutcome::Failed => Plan::Repeat(number),
-            CallOutcome::Unknown | CallOutcome::NotMade => Plan::Unsettled(number),
+            CallOutcome::Done if in_try.is_none() && is_safe(old) => RepeatDecision::with_key_of(old),
+            CallOutcome::Failed if is_meant || is_safe(old) => RepeatDecision::with_key_of(old),
+            CallOutcome::Unknown if is_safe(old) => RepeatDecision::with_key_of(old),
+            CallOutcome::Done | CallOutcome::Failed => RepeatDecision::Repeat(number),
+            CallOutcome::Unknown | CallOutcome::NotMade => RepeatDecision::Unsettled(number),
         };
     }
     for &(number, old) in others.into_iter().filter(|(_, old)| old.identity == new.identity) {
         let is_done = old.outcome() == CallOutcome::Done;
         if is_single && is_safe(old) && !is_done {
-            return Plan::with_key_of(old);
+            return RepeatDecision::with_key_of(old);
         }
         let knows_result = is_done && asked_again.contains(&old.details.digest);
         let is_another_call = knows_result || (is_seen(old) && (is_done || is_program));
         if !is_another_call {
-            return Plan::Ambiguous(number);
+            return RepeatDecision::Ambiguous(number);
         }
     }
-    open_key(calls, new, &effects).map_or_else(|| with_new_key(calls, new), Plan::with_key_of)
+    open_key(calls, new, &effects).map_or_else(|| with_new_key(calls, new), RepeatDecision::with_key_of)
 }
 
 /// The effects that a new call can repeat, in the order of their first calls. Each has the call that says most about it.
@@ -112,19 +112,19 @@ fn open_key<'a>(calls: &'a Calls, new: &CallRow, effects: &[(u32, &CallRow)]) ->
         .or_else(|| open().find(|old| old.identity == new.identity))
 }
 
-fn with_new_key(calls: &Calls, new: &CallRow) -> Plan {
+fn with_new_key(calls: &Calls, new: &CallRow) -> RepeatDecision {
     let last = calls.rows.iter().filter(|old| old.identity == new.identity).map(|old| old.effect).max();
-    Plan::Make { identity: new.identity.clone(), effect: last.map_or(1, |last| last + 1) }
+    RepeatDecision::Make { identity: new.identity.clone(), effect: last.map_or(1, |last| last + 1) }
 }
 
 /// Replicas of 0.3.0 decide like this, and all replicas must agree.
-pub(super) fn plan_at_level_4(calls: &Calls, new: &CallRow, step: &StepHead) -> Plan {
+pub(super) fn plan_at_level_4(calls: &Calls, new: &CallRow, step: &StepHead) -> RepeatDecision {
     let is_done_before = |old: &CallRow| {
         let is_same = old.identity == new.identity && old.round == new.round;
         is_same && old.counts() && !old.is_of_claim && old.outcome() == CallOutcome::Done
     };
     if let Some((number, _)) = (1..).zip(&calls.rows).find(|(_, old)| !new.is_repeatable && is_done_before(old)) {
-        return Plan::Repeat(number);
+        return RepeatDecision::Repeat(number);
     }
     let ends_key = |old: &CallRow| match old.outcome() {
         CallOutcome::Done => old.is_freed() || old.is_of_present_claim(step),
@@ -132,7 +132,7 @@ pub(super) fn plan_at_level_4(calls: &Calls, new: &CallRow, step: &StepHead) -> 
         CallOutcome::Unknown | CallOutcome::NotMade => false,
     };
     let last = calls.rows.iter().rfind(|old| old.identity == new.identity);
-    Plan::Make {
+    RepeatDecision::Make {
         identity: new.identity.clone(),
         effect: last.map_or(1, |last| last.effect + u32::from(ends_key(last))),
     }

@@ -70,7 +70,7 @@ pub(super) fn update(change: &mut Change, calls: &mut Calls) -> Result<(), Fatal
     }
     if has_new {
         let receivers = change.with_owners(Receivers::default().and_group(change.version()?.operators))?;
-        change.tell_with(UNSETTLED_CALL, step, receivers, Object::new());
+        change.queue_notice_with(UNSETTLED_CALL, step, receivers, Object::new());
     }
     Ok(())
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use agentprocess::{Process, Step, Target};
 use quorate_proto::controls::{Gates, NEEDS_MAX, Need};
-use quorate_statemachine::gates::{Graph, Needs, Ways, following, prove, unchecked_routes};
+use quorate_statemachine::gates::{Graph, Needs, OpenRoutes, following, prove, unchecked_routes};
 
 use crate::support::process::{self, agent, approve_to, choice, finish, minutes, object, parallel, role, wait_for};
 
@@ -99,10 +99,10 @@ fn each_route_has_the_same_way_or_the_same_stops() {
         let gates = random.gates(&process);
         let old = reference::Graph::new(&process, &gates).with_unknown_outputs();
         let graph = Graph::new(&process, &gates).with_unknown_outputs();
-        assert_eq!(Ways::new(&graph, &[]).stops(0, 0), old.way(0, &[], 0).err(), "seed {seed}");
+        assert_eq!(OpenRoutes::new(&graph, &[]).stops(0, 0), old.way(0, &[], 0).err(), "seed {seed}");
         for (step, own) in process.steps.iter().enumerate() {
             let open = random.open_steps(&process, step);
-            let ways = Ways::new(&graph, &open);
+            let ways = OpenRoutes::new(&graph, &open);
             let met = Needs::try_from(random.below(1 << graph.needs.len())).unwrap();
             assert_eq!(ways.stops(step, met), old.way(step, &open[1..], met).err(), "seed {seed}, {open:?}");
             for (route, target) in own.work().iter().flat_map(|work| work.next.targets()).enumerate() {

@@ -68,7 +68,7 @@ impl Saved {
 pub struct LoginFile(Option<PathBuf>);
 
 /// Dropping it, or the end of the process, releases the lock.
-pub struct Locked<'a> {
+pub struct LockedLoginFile<'a> {
     pub path: &'a Path,
     _lock: std::fs::File,
 }
@@ -124,15 +124,15 @@ impl LoginFile {
         serde_json::from_slice(&text).ok().with_context(|| format!("{} is damaged", path.display()))
     }
 
-    pub async fn lock(&self) -> anyhow::Result<Locked<'_>> {
+    pub async fn lock(&self) -> anyhow::Result<LockedLoginFile<'_>> {
         let advice = format!("{FOLDER_VARIABLE} must name a writable folder");
         let path = self.0.as_deref().with_context(|| format!("without HOME, {advice}"))?;
         let file = lock(&path.with_extension("lock")).await;
-        Ok(Locked { path, _lock: file.with_context(|| format!("cannot lock {} ({advice})", path.display()))? })
+        Ok(LockedLoginFile { path, _lock: file.with_context(|| format!("cannot lock {} ({advice})", path.display()))? })
     }
 }
 
-impl Locked<'_> {
+impl LockedLoginFile<'_> {
     /// Replaces the file in one step, so that readers need no lock.
     pub async fn write(&self, saved: &Saved) -> anyhow::Result<()> {
         let new = self.path.with_extension("new");

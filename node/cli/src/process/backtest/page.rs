@@ -29,7 +29,7 @@ struct Head<'a> {
 
 #[derive(Template)]
 #[template(path = "backtest_case.html")]
-struct Sheet<'a> {
+struct CaseSection<'a> {
     /// The section's heading, set only for its first case.
     heading: Option<&'a str>,
     is_open: bool,
@@ -46,7 +46,7 @@ pub(super) fn write(summary: &Summary, results: &Results) -> anyhow::Result<()> 
         for case in results.all()? {
             let case = case?;
             if case.decision == decision && case.is_changed() == is_changed {
-                Sheet { heading: heading.take(), is_open: position < OPEN_SECTIONS, case: &case }
+                CaseSection { heading: heading.take(), is_open: position < OPEN_SECTIONS, case: &case }
                     .write_into(&mut file)?;
             }
         }

@@ -9,7 +9,7 @@ use anyhow::Context;
 use quorate_proto::actions::{REFERENCE, Reference};
 use quorate_proto::shard::{Evidence, FileCheck, Submission};
 use quorate_proto::tools::{CallOutcome, ToolCall, Try};
-use quorate_statemachine::shard::backtest::trial::{Begun, Draft, Trial};
+use quorate_statemachine::shard::backtest::trial::{Draft, Trial, TrialCall};
 use quorate_statemachine::shard::subject::shorten;
 use quorate_views::claim::ClaimAnswer;
 use quorate_worker::{Replay, Replayed};
@@ -147,15 +147,15 @@ impl<'a> Recording<'a> {
             let in_try = Try { number: log.script_try.unwrap_or(1), is_program: log.script_try.is_some() };
             let outcome = if matches!(answer, Replayed::Failed(_)) { CallOutcome::Failed } else { CallOutcome::Done };
             match trial.begin_call(&call, in_try, outcome)? {
-                Begun::Made => {
+                TrialCall::Made => {
                     log.allowed.push((call.clone(), in_try, outcome));
                     log.writes.push((call.clone(), answer.clone()));
                 }
-                Begun::Repeated(number) => {
+                TrialCall::Repeated(number) => {
                     log.allowed.push((call, in_try, outcome));
                     return Ok(log.writes[number as usize - 1].1.clone());
                 }
-                Begun::Proposed(number) => {
+                TrialCall::Proposed(number) => {
                     if log.actions.iter().all(|(known, _)| *known != number) {
                         log.actions.push((number, call.clone()));
                     }
@@ -163,7 +163,7 @@ impl<'a> Recording<'a> {
                     log.proposed.push((call, in_try, outcome));
                     return Ok(Replayed::Proposed(number));
                 }
-                Begun::Refused(reason) => {
+                TrialCall::Refused(reason) => {
                     log.tool_refusals.push(format!("{}: {reason}", show(&call)));
                     return Ok(Replayed::Refused(format!("Do not make this call. {reason}")));
                 }

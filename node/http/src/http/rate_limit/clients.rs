@@ -17,7 +17,7 @@ const GAP_MAX: Duration = Duration::from_millis(2);
 pub(super) struct Clients {
     /// The cost of each client's requests in this window.
     costs: HashMap<u64, Duration>,
-    limited: HashMap<u64, Limited>,
+    limited: HashMap<u64, ClientThrottle>,
     /// The start times of the running requests of clients that are not limited, by request number.
     running: BTreeMap<u64, Instant>,
     last_request: u64,
@@ -26,7 +26,7 @@ pub(super) struct Clients {
     yield_until: Instant,
 }
 
-struct Limited {
+struct ClientThrottle {
     until: Instant,
     /// The theoretical arrival time of the generic cell rate algorithm.
     next: Instant,
@@ -61,7 +61,7 @@ impl Clients {
     }
 
     pub(super) fn limit(&mut self, client: u64, now: Instant, until: Instant) {
-        self.limited.entry(client).or_insert(Limited { until, next: now }).until = until;
+        self.limited.entry(client).or_insert(ClientThrottle { until, next: now }).until = until;
     }
 
     pub(super) fn is_limited(&self, client: u64, now: Instant) -> bool {

@@ -36,7 +36,7 @@ use super::observe::Metrics;
 use super::rate_limit::{FairSharing, RateLimit};
 use super::serve::{ConnectionLimits, Listener, serve};
 use super::tools::Tools;
-use super::{Public, public};
+use super::{PublicListenerParts, public};
 use crate::auth::Authenticator;
 use crate::auth::config::IssuerConfig;
 use crate::auth::dev::{DevIdentity, DevIssuer, DevToken};
@@ -172,7 +172,7 @@ impl Server {
         limits: ConnectionLimits,
         guard: Guard,
         upload_bytes_max: u64,
-        router: impl FnOnce(Public, &DevIssuer) -> Router,
+        router: impl FnOnce(PublicListenerParts, &DevIssuer) -> Router,
     ) -> Self {
         let dir = std::env::temp_dir().join(format!("quorate-http-{}", uuid::Uuid::new_v4()));
         std::fs::create_dir(&dir).unwrap();
@@ -183,7 +183,7 @@ impl Server {
         let mut auth = issuer.config();
         auth.scopes = vec!["processes".to_owned(), "files".to_owned()];
         auth.issuers.push(IssuerConfig { issuer: "https://login.example.com/".to_owned(), ..auth.issuers[0].clone() });
-        let parts = Public {
+        let parts = PublicListenerParts {
             rest: Router::new(),
             tools: Arc::clone(&tools) as _,
             authenticator: Live::fixed(Authenticator::new(&auth).unwrap()),

@@ -123,12 +123,12 @@ pub(super) fn have_same_case(own: &ActionRule, limit: &ActionRule) -> bool {
 }
 
 /// Joins two lists of checks, unless one is empty: without any check in a tier or in `reads_if`, no call saves the approval.
-fn joined_unless_empty(own: &Checks, limit: &Checks, covers: Covers) -> Checks {
+fn joined_unless_empty(own: &Checks, limit: &Checks, covers: ImpliesFn) -> Checks {
     joined(own, limit, covers).filter(|_| !own.0.is_empty() && !limit.0.is_empty()).unwrap_or_default()
 }
 
 /// Adds each check of `limit` that no own one covers. `None` if a file could not have the result.
-fn joined(own: &Checks, limit: &Checks, covers: Covers) -> Option<Checks> {
+fn joined(own: &Checks, limit: &Checks, covers: ImpliesFn) -> Option<Checks> {
     let mut all = own.0.clone();
     for check in limit.0.iter().filter(|check| !own.0.iter().any(|own| covers_each_currency(own, check, covers))) {
         all.retain(|own| !covers_each_currency(check, own, covers));
@@ -148,7 +148,7 @@ fn with_bound(check: &Check, bound: Amount) -> Check {
 }
 
 /// A currency that a check does not list never passes it, so a shorter list is stricter.
-fn covers_each_currency(one: &Check, other: &Check, covers: Covers) -> bool {
+fn covers_each_currency(one: &Check, other: &Check, covers: ImpliesFn) -> bool {
     let Some((bounds, others)) = by_currency(&one.operand).zip(by_currency(&other.operand)) else {
         return covers(one, other);
     };
@@ -158,7 +158,7 @@ fn covers_each_currency(one: &Check, other: &Check, covers: Covers) -> bool {
 }
 
 /// The stricter bound of each currency that both checks list.
-fn common_money(one: &Check, other: &Check, covers: Covers) -> Option<Value> {
+fn common_money(one: &Check, other: &Check, covers: ImpliesFn) -> Option<Value> {
     let others = by_currency(&other.operand)?;
     let stricter = |(code, own): (String, Amount)| {
         let bound = *others.get(&code)?;
@@ -169,7 +169,7 @@ fn common_money(one: &Check, other: &Check, covers: Covers) -> Option<Value> {
 }
 
 /// Whether the first check makes the second one needless.
-type Covers = fn(&Check, &Check) -> bool;
+type ImpliesFn = fn(&Check, &Check) -> bool;
 
 /// Whether `other` holds whenever `one` does, and both can judge the same values.
 fn implies(one: &Check, other: &Check) -> bool {

@@ -10,10 +10,10 @@ use quorate_proto::tools::{BoundAction, ToolRule, ToolRules};
 pub use super::common::common;
 use super::common::{common_limits, has_tiers_of, have_same_amounts, have_same_case};
 use super::limits::Limits;
-use crate::bindings::order::Weaker;
+use crate::bindings::order::Weakenings;
 
 /// Names what is weaker about the actions of `own`. `kept` has what both allow.
-pub fn report(own: &ToolRules, limit: &ToolRules, kept: &ToolRules, weaker: &mut Weaker) {
+pub fn report(own: &ToolRules, limit: &ToolRules, kept: &ToolRules, weaker: &mut Weakenings) {
     for BoundAction { made_in, tool, .. } in limit.actions() {
         let is_lost = own.rule(made_in, tool).and_then(ToolRule::action).is_none();
         weaker.report(is_lost, &format!("actions.{tool}: the rule for {made_in} is removed"));
@@ -41,7 +41,7 @@ pub fn report(own: &ToolRules, limit: &ToolRules, kept: &ToolRules, weaker: &mut
     }
 }
 
-fn report_rule(tool: &str, action: &ActionRule, old: &ActionRule, both: Option<&ActionRule>, weaker: &mut Weaker) {
+fn report_rule(tool: &str, action: &ActionRule, old: &ActionRule, both: Option<&ActionRule>, weaker: &mut Weakenings) {
     let line = |text: &str| format!("actions.{tool}: {text}");
     let limits = common_limits(&action.limits, &old.limits);
     let is_higher = limits.as_ref().map(without_people) != Some(without_people(&action.limits));
@@ -80,7 +80,7 @@ fn report_rule(tool: &str, action: &ActionRule, old: &ActionRule, both: Option<&
 }
 
 /// Each change of what approvers read could mislead them, in both directions.
-fn report_showing(tool: &str, action: &ActionRule, old: &ActionRule, weaker: &mut Weaker) {
+fn report_showing(tool: &str, action: &ActionRule, old: &ActionRule, weaker: &mut Weakenings) {
     let line = |text: &str| format!("actions.{tool}: {text}");
     let mut has_other_titles = false;
     for pointer in action.show.keys().chain(old.show.keys().filter(|pointer| !action.show.contains_key(*pointer))) {

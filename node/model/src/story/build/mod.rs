@@ -46,7 +46,7 @@ pub(super) fn from_journal(changes: &[Change], wording: Wording<'_>) -> Vec<Entr
             entry.facts.push(Fact::Hash { label: "Hash of the data that this person saw", hash });
         }
     }
-    builder.entries.extend(builder.tries.into_values().map(Try::into_entry));
+    builder.entries.extend(builder.tries.into_values().map(OpenClaim::into_entry));
     builder.entries.sort_by(|a, b| a.at.cmp(&b.at));
     builder.entries
 }
@@ -123,7 +123,7 @@ fn without_claim_marker(note: &str) -> &str {
 }
 
 /// A claim that has not ended.
-struct Try {
+struct OpenClaim {
     entry: Entry,
     /// When the step was claimed. Empty if the claim is older than the changes that were read.
     claimed: String,
@@ -137,7 +137,7 @@ struct Try {
     actions: TryActions,
 }
 
-impl Try {
+impl OpenClaim {
     fn into_entry(mut self) -> Entry {
         self.actions.add_rest(&mut self.entry);
         self.entry.line("Agent’s report", self.report);
@@ -149,7 +149,7 @@ struct Builder<'a> {
     wording: Wording<'a>,
     entries: Vec<Entry>,
     /// The current try of each step, by step id.
-    tries: BTreeMap<String, Try>,
+    tries: BTreeMap<String, OpenClaim>,
     /// The number of tries of the current attempt that may have left effects without a result, by step id.
     lost: BTreeMap<String, u64>,
     /// The tool calls of each step, by step id.
@@ -323,11 +323,11 @@ impl Builder<'_> {
         }
     }
 
-    fn open_try(&mut self, change: &Change, step: &str) -> &mut Try {
+    fn open_try(&mut self, change: &Change, step: &str) -> &mut OpenClaim {
         self.tries.entry(step.to_owned()).or_insert_with(|| {
             let mut entry = self.wording.entry(&change.at, Some(step), Act::Claimed, &change.by);
             entry.by = entry.by.map(|by| Actor { is_agent: true, ..by });
-            Try {
+            OpenClaim {
                 entry,
                 claimed: String::new(),
                 progress: None,

@@ -7,7 +7,7 @@ use quorate_proto::tools::{CallAnswer, CallOutcome};
 use quorate_proto::views::{CallEvent, Objection};
 use quorate_views::Lenient;
 
-use super::{ATTEMPTED, Builder, POSSIBLY_TWICE, READ, RECEIPT, REFUSED_CALL, REPEATED_CALL, Try};
+use super::{ATTEMPTED, Builder, OpenClaim, POSSIBLY_TWICE, READ, RECEIPT, REFUSED_CALL, REPEATED_CALL};
 use crate::story::calls::StepCalls;
 use crate::story::entry::CALL;
 use crate::story::{Act, Fact, actions};
@@ -16,7 +16,7 @@ use crate::view::{Change, Event, EventKind, tool_calls};
 
 const NO_OUTCOME: &str = " → unknown";
 
-impl Try {
+impl OpenClaim {
     pub(super) fn add_read(&mut self, call: &CallEvent) {
         self.entry.line(READ, format!("{} → {}", tool_calls::text(call), tool_calls::outcome_text(call, false)));
     }

@@ -12,9 +12,9 @@ use quorate_proto::currency::is_code;
 use quorate_proto::money::{AmountRule, Doubt, Money};
 
 use super::diff::Differ;
-use super::kinds::Hint;
-use super::place::{self, Part, Place, Rule, name, pointer, quoted_unless_plain};
-use super::row::{Declared, HIDDEN};
+use super::kinds::KindHint;
+use super::place::{self, ArgumentInfo, PathPart, Rule, name, pointer, quoted_unless_plain};
+use super::row::{ArgumentOrigin, HIDDEN};
 use super::{Argument, Call, Input, Name, Sums, View, is_long, joined, kinds};
 use crate::sentence::is_label;
 use crate::view::actions::Action;
@@ -36,7 +36,7 @@ pub(super) struct Budget {
     pub(super) room: usize,
     pub(super) differ: Differ,
     /// Rows without their values, by the name of the argument. Consecutive actions with the same rule share them.
-    pub(super) blank_rows: BTreeMap<String, (Argument, Hint)>,
+    pub(super) blank_rows: BTreeMap<String, (Argument, KindHint)>,
 }
 
 /// What gives values their titles and currencies.
@@ -48,7 +48,7 @@ pub(super) enum Source<'a> {
     Data(&'a BTreeMap<String, String>),
 }
 
-struct Walk<'a> {
+struct ArgumentWalker<'a> {
     call: &'a mut Call,
     root: &'a Value,
     source: Source<'a>,
@@ -58,7 +58,7 @@ struct Walk<'a> {
     budget: &'a mut Budget,
     format: AnyFormat<'a>,
     /// The path from the root to the current value.
-    path: Vec<Part<'a>>,
+    path: Vec<PathPart<'a>>,
     /// The remaining room, or `None` once the rows do not fit.
     room: Option<usize>,
 }
@@ -67,7 +67,7 @@ struct Walk<'a> {
 pub(super) fn fill(call: &mut Call, root: &Value, source: Source<'_>, format: AnyFormat<'_>, budget: &mut Budget) {
     call.sums = Sums::new(format.locale());
     let action = if let Source::Action(action, _) = source { Some(action) } else { None };
-    let mut walk = Walk {
+    let mut walk = ArgumentWalker {
         call: &mut *call,
         root,
         source,
@@ -103,13 +103,13 @@ impl Call {
     }
 }
 
-impl<'a> Walk<'a> {
+impl<'a> ArgumentWalker<'a> {
     /// Returns whether the value has no parts.
     fn visit(&mut self, value: &'a Value) -> bool {
         let is_reference = matches!(self.source, Source::Action(..)) && Reference::of(value).is_some();
-        let mut inner: Vec<(Part<'a>, &'a Value)> = match value {
-            Value::Object(fields) if !is_reference => fields.iter().map(|(key, it)| (Part::Key(key), it)).collect(),
-            Value::Array(items) => items.iter().enumerate().map(|(index, it)| (Part::Index(index), it)).collect(),
+        let mut inner: Vec<(PathPart<'a>, &'a Value)> = match value {
+            Value::Object(fields) if !is_reference => fields.iter().map(|(key, it)| (PathPart::Key(key), it)).collect(),
+            Value::Array(items) => items.iter().enumerate().map(|(index, it)| (PathPart::Index(index), it)).collect(),
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Object(_) => Vec::new(),
         };
         let money = self.add_to_sums(inner.is_empty());
@@ -149,7 +149,7 @@ impl<'a> Walk<'a> {
     }
 
     /// Arguments with `show` come first, and small values before large ones. The fields of a line stay together.
-    fn rank(&mut self, part: Part<'a>, value: &Value) -> (bool, bool) {
+    fn rank(&mut self, part: PathPart<'a>, value: &Value) -> (bool, bool) {
         self.path.push(part);
         let is_shown = self.rules.iter().any(|rule| rule.parts.len() >= self.path.len() && rule.agrees(&self.path));
         self.path.pop();
@@ -159,7 +159,8 @@ impl<'a> Walk<'a> {
     /// The name of the field of run data that has the present value.
     fn field(&self) -> Option<&'a str> {
         let Source::Data(paths) = self.source else { return None };
-        let mut keys = self.path.iter().filter_map(|part| if let Part::Key(key) = part { Some(*key) } else { None });
+        let mut keys =
+            self.path.iter().filter_map(|part| if let PathPart::Key(key) = part { Some(*key) } else { None });
         let argument = keys.next()?;
         let bound = paths.get(argument).and_then(|path| split_path(path)).map(|(_, field)| field);
         keys.next_back().or(bound).or(Some(argument))
@@ -173,7 +174,7 @@ impl<'a> Walk<'a> {
     fn add_to_sums(&mut self, is_row: bool) -> Option<Result<Money, Doubt>> {
         let currency = self.unit().filter(|unit| is_row && is_code(unit) && *unit == unit.to_ascii_uppercase());
         if let Some((field, currency)) = self.field().zip(currency) {
-            let Some(Part::Key(argument)) = self.path.first() else { return None };
+            let Some(PathPart::Key(argument)) = self.path.first() else { return None };
             let amount = AmountRule {
                 at: pointer(&self.path),
                 currency: currency.to_owned(),
@@ -217,13 +218,17 @@ impl<'a> Walk<'a> {
         above.filter(|rule| rule.title.is_some()).max_by_key(|rule| rule.parts.len())?.title.map(str::to_owned)
     }
 
-    fn place(&self) -> Place<'a> {
-        Place::of(&self.path, &self.rules, if let Source::Action(_, schema) = self.source { schema } else { None })
+    fn place(&self) -> ArgumentInfo<'a> {
+        ArgumentInfo::of(
+            &self.path,
+            &self.rules,
+            if let Source::Action(_, schema) = self.source { schema } else { None },
+        )
     }
 
-    fn blank_row(&self) -> (Argument, Hint) {
+    fn blank_row(&self) -> (Argument, KindHint) {
         let place = self.place();
-        let hint = Hint::of(&place);
+        let hint = KindHint::of(&place);
         let name = name(&self.path);
         let title = self.title().filter(|title| !title.eq_ignore_ascii_case(&name)).as_deref().map(visible);
         let label = title.clone().filter(|_| self.path.len() == 1).unwrap_or(place.label);
@@ -234,15 +239,17 @@ impl<'a> Walk<'a> {
     /// Builds the row of the current argument, still without its text and its view.
     fn row(&mut self, value: &Value) -> Argument {
         let (mut row, hint) = match (self.source, &self.path[..]) {
-            (Source::Action(..), &[Part::Key(key)]) => self.budget.blank_rows.get(key).cloned().unwrap_or_else(|| {
-                let blank = self.blank_row();
-                self.budget.blank_rows.insert(key.to_owned(), blank.clone());
-                blank
-            }),
+            (Source::Action(..), &[PathPart::Key(key)]) => {
+                self.budget.blank_rows.get(key).cloned().unwrap_or_else(|| {
+                    let blank = self.blank_row();
+                    self.budget.blank_rows.insert(key.to_owned(), blank.clone());
+                    blank
+                })
+            }
             _ => self.blank_row(),
         };
         row.kind = hint.kind(value);
-        row.is_kind_declared = matches!(hint, Hint::Declared(_));
+        row.is_kind_declared = matches!(hint, KindHint::Declared(_));
         row.raw = Some(value.clone());
         row
     }
@@ -286,7 +293,7 @@ impl<'a> Walk<'a> {
 
     /// `money` is `None` if the value is in doubt.
     fn show_money(&self, row: &mut Argument, value: &Value, money: Option<Money>) {
-        row.declared = Declared::AsMoney;
+        row.declared = ArgumentOrigin::AsMoney;
         if let Some(money) = money {
             let is_same = value.as_number().and_then(Amount::of) == Some(money.amount);
             row.sent_as = (!is_same).then(|| visible(&value.to_string()));
@@ -308,7 +315,8 @@ impl<'a> Walk<'a> {
         match value {
             Value::Null | Value::Bool(_) => value.to_string(),
             Value::Number(digits) => {
-                let is_id = matches!(self.path.last(), Some(Part::Key(key)) if is_label(key)) && self.unit().is_none();
+                let is_id =
+                    matches!(self.path.last(), Some(PathPart::Key(key)) if is_label(key)) && self.unit().is_none();
                 if is_id {
                     digits.as_str().to_owned()
                 } else {

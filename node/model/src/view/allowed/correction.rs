@@ -8,7 +8,7 @@ use quorate_proto::amount::{Amount, minor_digits};
 use quorate_proto::money::Money;
 
 use super::builder::Builder;
-use crate::input::{self, Declared};
+use crate::input::{self, FieldSpec};
 use crate::sentence::capital;
 use crate::view::Actions;
 use crate::view::locale::without_unit;
@@ -139,11 +139,11 @@ impl Input {
 }
 
 fn read(kind: FieldType, typed: &str) -> Result<Value, String> {
-    input::read(&Declared::of(kind), typed, &TimeZone::UTC).map_err(|unclear| capital(&format!("{unclear}.")))
+    input::read(&FieldSpec::of(kind), typed, &TimeZone::UTC).map_err(|unclear| capital(&format!("{unclear}.")))
 }
 
 fn typed(kind: FieldType, value: &Value) -> String {
-    input::text(&Declared::of(kind), value, &TimeZone::UTC)
+    input::text(&FieldSpec::of(kind), value, &TimeZone::UTC)
 }
 
 /// Formats an amount with the usual decimals of its currency.

@@ -12,7 +12,7 @@ use quorate_proto::currency;
 use quorate_proto::showing::{self, Part, ValueKind};
 use quorate_statemachine::shard::actions::secrets::overlaps;
 
-use super::row::Declared;
+use super::row::ArgumentOrigin;
 use super::sums::Sum;
 use super::{Allowed, Argument, Call, Subject, Sums, View};
 use crate::sentence::quantity;
@@ -78,12 +78,15 @@ impl Headline {
         }
         // The agent chooses the order of the arguments, and the names of those that nobody has declared.
         let mut rows: Vec<_> = call.arguments.iter().filter(|row| call.action.is_some() && row.identifies()).collect();
-        if call.arguments.iter().any(|row| matches!(row.declared, Declared::InSchema(_))) {
-            rows.retain(|row| row.declared != Declared::Nowhere);
+        if call.arguments.iter().any(|row| matches!(row.declared, ArgumentOrigin::InSchema(_))) {
+            rows.retain(|row| row.declared != ArgumentOrigin::Nowhere);
         }
         rows.sort_by_key(|row| (row.declared, &row.pointer));
         for row in rows.into_iter().take(ARGUMENTS_MAX) {
-            add(&if row.declared == Declared::Nowhere { String::new() } else { in_sentence(&row.label) }, row.brief());
+            add(
+                &if row.declared == ArgumentOrigin::Nowhere { String::new() } else { in_sentence(&row.label) },
+                row.brief(),
+            );
         }
         for caveat in &call.caveats {
             add("", caveat.clone());
@@ -162,10 +165,10 @@ impl Argument {
                     currency::is_argument_name(&self.name) || (currency::is_code(text) && currency::is_iso(text));
                 !is_prose && !is_currency && !text.is_empty()
             }
-            None => value.as_number().is_some() && self.declared != Declared::Nowhere,
+            None => value.as_number().is_some() && self.declared != ArgumentOrigin::Nowhere,
         };
         let first = self.raw.as_ref().and_then(|raw| raw.as_array().map_or(Some(raw), <[Value]>::first));
-        let is_excluded = self.is_block() || self.view == View::Secret || self.declared == Declared::AsMoney;
+        let is_excluded = self.is_block() || self.view == View::Secret || self.declared == ArgumentOrigin::AsMoney;
         !is_excluded && self.kind != Some(ValueKind::Text) && (self.named.is_some() || first.is_some_and(is_name))
     }
 

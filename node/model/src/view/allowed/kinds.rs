@@ -10,7 +10,7 @@ use quorate_proto::titles::words;
 use super::View;
 use super::diff::{self, Span};
 use super::mail::{Mail, has_tags};
-use super::place::Place;
+use super::place::ArgumentInfo;
 use crate::view::visible::visible_lines;
 
 /// Maximum length of an inline text. A longer one gets the whole width.
@@ -32,7 +32,7 @@ fn words_of(name: &str) -> Vec<String> {
 
 /// What is known about the kind before the value is read.
 #[derive(Clone, Copy)]
-pub(super) enum Hint {
+pub(super) enum KindHint {
     Declared(ValueKind),
     Named(ValueKind),
     MaybeHtml,
@@ -50,8 +50,8 @@ fn of_schema(schema: &Object) -> Option<ValueKind> {
     }
 }
 
-impl Hint {
-    pub(super) fn of(place: &Place<'_>) -> Self {
+impl KindHint {
+    pub(super) fn of(place: &ArgumentInfo<'_>) -> Self {
         if let Some(kind) = place.kind.or_else(|| of_schema(place.schema?)) {
             return Self::Declared(kind);
         }

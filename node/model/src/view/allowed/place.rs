@@ -7,7 +7,7 @@ use quorate_proto::money::AmountRule;
 use quorate_proto::showing::ValueKind;
 
 use super::Argument;
-use super::row::Declared;
+use super::row::ArgumentOrigin;
 use crate::sentence::title;
 use crate::view::actions::{Action, amount_at, kind_of, shown_pointers};
 use crate::view::shown::one_line;
@@ -17,7 +17,7 @@ use crate::view::visible::visible;
 pub(super) const TITLE_CHARS_MAX: usize = 60;
 
 #[derive(Clone, Copy)]
-pub(super) enum Part<'a> {
+pub(super) enum PathPart<'a> {
     Key(&'a str),
     Index(usize),
 }
@@ -31,11 +31,11 @@ pub(super) struct Rule<'a> {
 }
 
 #[derive(Default)]
-pub(super) struct Place<'a> {
+pub(super) struct ArgumentInfo<'a> {
     pub(super) label: String,
     /// The last key of the path.
     pub(super) key: &'a str,
-    pub(super) declared: Declared,
+    pub(super) declared: ArgumentOrigin,
     pub(super) schema: Option<&'a Object>,
     /// The kind of value that the rule's `show` declares.
     pub(super) kind: Option<ValueKind>,
@@ -54,10 +54,10 @@ pub(super) fn rules(action: &Action) -> Vec<Rule<'_>> {
 
 impl Rule<'_> {
     /// Whether the pointer and the path agree as far as both go.
-    pub(super) fn agrees(&self, path: &[Part<'_>]) -> bool {
+    pub(super) fn agrees(&self, path: &[PathPart<'_>]) -> bool {
         self.parts.iter().zip(path).all(|(own, part)| match part {
-            Part::Key(key) => own == key && own != "*",
-            Part::Index(index) => own == "*" || own.parse::<usize>() == Ok(*index),
+            PathPart::Key(key) => own == key && own != "*",
+            PathPart::Index(index) => own == "*" || own.parse::<usize>() == Ok(*index),
         })
     }
 
@@ -66,27 +66,27 @@ impl Rule<'_> {
     }
 }
 
-impl<'a> Place<'a> {
-    pub(super) fn of(path: &[Part<'a>], rules: &[Rule<'_>], root: Option<&'a Object>) -> Self {
+impl<'a> ArgumentInfo<'a> {
+    pub(super) fn of(path: &[PathPart<'a>], rules: &[Rule<'_>], root: Option<&'a Object>) -> Self {
         let mut place = Self { schema: root, ..Self::default() };
         for (depth, part) in path.iter().enumerate() {
             let own = || rules.iter().filter(|rule| rule.parts.len() == depth + 1 && rule.agrees(path));
             place.enter(*part, own().find_map(|rule| rule.title), root);
             place.kind = own().find_map(|rule| rule.kind).or(place.kind.filter(|kind| *kind != ValueKind::List));
             if own().next().is_some() {
-                place.declared = Declared::InRule;
+                place.declared = ArgumentOrigin::InRule;
             }
         }
         place
     }
 
-    fn enter(&mut self, part: Part<'a>, own_title: Option<&str>, root: Option<&'a Object>) {
+    fn enter(&mut self, part: PathPart<'a>, own_title: Option<&str>, root: Option<&'a Object>) {
         let inner = match part {
-            Part::Index(index) => {
+            PathPart::Index(index) => {
                 _ = write!(self.label, " {}", index + 1);
                 self.schema.and_then(|schema| schema.get("items")?.as_object())
             }
-            Part::Key(key) => {
+            PathPart::Key(key) => {
                 let properties = self.schema.and_then(|schema| schema.get("properties")?.as_object());
                 let position = properties.and_then(|all| all.iter().position(|(name, _)| name == key));
                 let inner = properties.and_then(|all| all.get(key)?.as_object());
@@ -95,7 +95,7 @@ impl<'a> Place<'a> {
                 let separator = if self.label.is_empty() { "" } else { ", " };
                 _ = write!(self.label, "{separator}{}", given.map_or_else(|| label(key), |title| visible(&title)));
                 self.key = key;
-                self.declared = position.map_or(Declared::Nowhere, Declared::InSchema);
+                self.declared = position.map_or(ArgumentOrigin::Nowhere, ArgumentOrigin::InSchema);
                 inner
             }
         };
@@ -125,21 +125,21 @@ fn label(key: &str) -> String {
     if name.starts_with(char::is_alphabetic) { title(key) } else { name }
 }
 
-pub(super) fn pointer(path: &[Part<'_>]) -> String {
-    let part = |part: &Part<'_>| match part {
-        Part::Key(key) => format!("/{}", key.replace('~', "~0").replace('/', "~1")),
-        Part::Index(index) => format!("/{index}"),
+pub(super) fn pointer(path: &[PathPart<'_>]) -> String {
+    let part = |part: &PathPart<'_>| match part {
+        PathPart::Key(key) => format!("/{}", key.replace('~', "~0").replace('/', "~1")),
+        PathPart::Index(index) => format!("/{index}"),
     };
     path.iter().map(part).collect()
 }
 
-pub(super) fn name(path: &[Part<'_>]) -> String {
+pub(super) fn name(path: &[PathPart<'_>]) -> String {
     let mut name = String::new();
     for part in path {
         let dot = if name.is_empty() { "" } else { "." };
         _ = match part {
-            Part::Key(key) => write!(name, "{dot}{}", quoted_unless_plain(key, "_-")),
-            Part::Index(index) => write!(name, "[{index}]"),
+            PathPart::Key(key) => write!(name, "{dot}{}", quoted_unless_plain(key, "_-")),
+            PathPart::Index(index) => write!(name, "[{index}]"),
         };
     }
     name

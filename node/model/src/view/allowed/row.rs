@@ -49,14 +49,14 @@ pub struct Argument {
     pub(super) kind: Option<ValueKind>,
     /// Whether the owner or the schema declares the kind of the value.
     pub(super) is_kind_declared: bool,
-    pub(super) declared: Declared,
+    pub(super) declared: ArgumentOrigin,
     /// Sentences about changes that a diff cannot show, such as those of line ends.
     pub(super) remarks: Vec<String>,
 }
 
 /// Who has named an argument, the most important first. An agent can invent further arguments, with any name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Declared {
+pub(super) enum ArgumentOrigin {
     AsMoney,
     InRule,
     /// The argument is in the tool's schema, at this position among its properties.
@@ -106,7 +106,7 @@ fn unquoted(value: &str) -> &str {
 impl Argument {
     /// The value for a place that sets it apart, such as the cell of a table.
     pub fn text(&self) -> &str {
-        let is_one_text = self.raw_text().is_some() && self.declared != Declared::AsMoney;
+        let is_one_text = self.raw_text().is_some() && self.declared != ArgumentOrigin::AsMoney;
         if is_one_text { unquoted(&self.value) } else { &self.value }
     }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
 use quorate_proto::{Caller, CallerKind, Code, Grant, GroupId, Refusal, WorkKey, codec};
-use quorate_raft::blocker::Waiting;
+use quorate_raft::blocker::BlockedWork;
 use quorate_raft::groups::{Changes, LateAnswer, Leader, Unavailable};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -217,7 +217,7 @@ impl Api {
     /// Tells the shard that the cluster may not act, for the calls that depend on it. A replaced cluster would lose each write, so it records
     /// only the outcomes of running calls.
     fn with_hold<'a>(&self, call: &'a Call) -> Result<Cow<'a, Call>, Refusal> {
-        if let Some(blocker) = self.groups.authority().stops(Waiting::Writes)
+        if let Some(blocker) = self.groups.authority().stops(BlockedWork::Writes)
             && call.tool.tool().writes
             && call.tool != ToolId::EndCall
         {

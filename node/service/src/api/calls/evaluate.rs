@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
 use quorate_proto::shard::{Action, Decision, Submission, Write};
 use quorate_proto::{Caller, Evaluation, Refusal, RunRevision};
-use quorate_statemachine::shard::read::{self, Material};
+use quorate_statemachine::shard::read::{self, EvaluationInput};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::route::group_of;
@@ -50,7 +50,7 @@ impl Api {
     }
 }
 
-fn evaluator_request(material: Material, submission: Option<&Submission>) -> EvaluatorRequest {
+fn evaluator_request(material: EvaluationInput, submission: Option<&Submission>) -> EvaluatorRequest {
     let mut json = Object::new();
     json.set("instructions", material.instructions).set("body", material.body).set("data", material.data);
     json.set("submission", submission.map(submission_json));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Command, GroupId, RunId};
 use quorate_raft::groups::{GroupState, Groups, Unavailable, run_blocking};
-use quorate_statemachine::shard::figures::batch::{self, Pending};
+use quorate_statemachine::shard::figures::batch::{self, PendingBatch};
 use quorate_statemachine::shard::{Definitions, usage};
 use quorate_statemachine::store::Fatal;
 
@@ -51,7 +51,7 @@ pub async fn count_before_deletion(
 }
 
 /// The runs of a refused batch are in the next one.
-async fn propose(groups: &dyn Groups, shard: GroupId, pending: Pending) -> Result<(), Unavailable> {
+async fn propose(groups: &dyn Groups, shard: GroupId, pending: PendingBatch) -> Result<(), Unavailable> {
     groups.propose(shard, Command::Shard(ShardCommand::CountRuns(Box::new(pending.batch)))).await.map(drop)
 }
 

@@ -9,7 +9,7 @@ use quorate_proto::codec::Named;
 use quorate_proto::counters::{CounterAnswer, CounterQuery};
 use quorate_proto::forecast::{LimitFinding, Probe};
 use quorate_proto::{Caller, FeatureLevels, Query, QueryAnswer, Refusal, WorkItemId};
-use quorate_statemachine::shard::limits::forecast::{Counted, findings};
+use quorate_statemachine::shard::limits::forecast::{CounterReadings, findings};
 use quorate_views::actions::Actions;
 
 use super::counters::UNEXPECTED;
@@ -47,10 +47,10 @@ impl Api {
     }
 
     /// Asks each node once, which costs less than finding the shard of each counter.
-    async fn read_counters(&self, probes: &[Probe]) -> Counted {
+    async fn read_counters(&self, probes: &[Probe]) -> CounterReadings {
         let demands = probes.iter().flat_map(|probe| &probe.demands);
         let wanted: BTreeSet<_> = demands.map(|demand| demand.counter.clone()).collect();
-        let mut counted = Counted { counters: BTreeMap::new(), is_complete: true };
+        let mut counted = CounterReadings { counters: BTreeMap::new(), is_complete: true };
         if wanted.is_empty() {
             return counted;
         }

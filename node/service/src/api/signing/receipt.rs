@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ed25519_dalek::{Signer as _, SigningKey};
 use quorate_proto::Refusal;
-use quorate_raft::blocker::Waiting;
+use quorate_raft::blocker::BlockedWork;
 
 use super::keys::{Key, KeyUse};
 use crate::api::Api;
@@ -35,7 +35,7 @@ impl Api {
         at: Timestamp,
         lease_end: Timestamp,
     ) -> Result<String, Refusal> {
-        if let Some(blocker) = self.groups.authority().stops(Waiting::Effects) {
+        if let Some(blocker) = self.groups.authority().stops(BlockedWork::Effects) {
             return Err(retry(&format!("this node signs no receipts, since {}", blocker.reason.cause())));
         }
         self.note_effect();

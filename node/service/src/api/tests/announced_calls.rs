@@ -8,7 +8,7 @@ use quorate_proto::limits::Announcement;
 use quorate_proto::tools::CallAnswer::{Happened, NotHappened};
 use quorate_raft::groups::Groups as _;
 use quorate_raft::memory::MemoryGroups;
-use quorate_statemachine::shard::restored::announcements::{self, ForeignObject, Found};
+use quorate_statemachine::shard::restored::announcements::{self, ForeignObject, FoundObjects};
 use quorate_statemachine::shard::verify::verify;
 
 use super::action_calls::{SEND, approved};
@@ -36,7 +36,7 @@ fn clusters() -> (Store, TestServer, TestServer) {
 fn look_up(store: &Store, server: &TestServer) {
     for shard in server.groups.shards().groups() {
         let mut rows = server.groups.store(shard);
-        let mut runs = BTreeMap::<_, Found>::new();
+        let mut runs = BTreeMap::<_, FoundObjects>::new();
         for (run, of_call) in announcements::wanted(&rows).unwrap() {
             for wanted in of_call.values.into_iter().chain([of_call.own]) {
                 let Some(last) = wait(objects::find(&*store.objects, &wanted)).unwrap().pop() else { continue };

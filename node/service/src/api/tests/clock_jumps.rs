@@ -17,7 +17,7 @@ use super::deletion::{exists, resume};
 use super::retention::{cancel, clean, keep_for, on_node};
 use super::server::{TestServer, simple, text, wait};
 use crate::api::AuditRange;
-use crate::jobs::retention::{Retention, RetentionMetrics, Watch, may_delete, problems};
+use crate::jobs::retention::{Retention, RetentionMetrics, RetentionWatch, may_delete, problems};
 
 const YEAR_MS: i64 = 365 * 24 * 3_600_000;
 
@@ -25,7 +25,7 @@ struct Node {
     server: TestServer<RaftGroups>,
     ahead_ms: Arc<AtomicI64>,
     retention: Retention,
-    watch: Watch,
+    watch: RetentionWatch,
     /// Has just ended. Runs are kept for a day.
     ended: RunId,
 }
@@ -35,8 +35,8 @@ fn start_run(server: &TestServer<RaftGroups>, request: &str) -> RunId {
     text(&server.ok("mira", "start_run", &start), "run.id").parse().unwrap()
 }
 
-fn new_watch(server: &TestServer<RaftGroups>) -> Watch {
-    Watch::new(Arc::clone(&server.groups), Arc::clone(&server.clock), keep_for(1), RetentionMetrics::default())
+fn new_watch(server: &TestServer<RaftGroups>) -> RetentionWatch {
+    RetentionWatch::new(Arc::clone(&server.groups), Arc::clone(&server.clock), keep_for(1), RetentionMetrics::default())
 }
 
 impl Node {

@@ -15,7 +15,7 @@ use quorate_statemachine::shard::keys::Key;
 
 use super::retention::{DAY_MINUTES, cancel, clean, days, keep_for, on_node, rows, run_once, start_and_submit, upload};
 use super::server::{SUPPLIER, TestGroups, TestServer, at, caller, wait};
-use crate::jobs::retention::{Agreement, OrganizationRules, Retention, Rules};
+use crate::jobs::retention::{OrganizationRules, Retention, RetentionAgreement, Rules};
 
 pub(super) fn exists<G: TestGroups>(server: &TestServer<G>, run: RunId) -> bool {
     at(&server.call("mira", "get_run", &format!(r#"{{"runId":"{run}"}}"#)), "data").is_some()
@@ -40,8 +40,8 @@ fn with_old_run() -> (TestServer, RunId) {
     (server, run)
 }
 
-fn agreement(server: &TestServer) -> Agreement {
-    Agreement::read(&server.groups.store(GroupId::Catalog)).unwrap()
+fn agreement(server: &TestServer) -> RetentionAgreement {
+    RetentionAgreement::read(&server.groups.store(GroupId::Catalog)).unwrap()
 }
 
 /// The number of runs in the preview.

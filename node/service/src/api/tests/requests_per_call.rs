@@ -16,7 +16,7 @@ use quorate_raft::raft::{Options, PeerCallError, RaftGroups, Transport, request_
 use quorate_testing::drafts::import_draft;
 
 use crate::api::{Api, Settings};
-use crate::standing::Standing;
+use crate::standing::ServiceState;
 
 const SHARDS: u16 = 5;
 
@@ -78,7 +78,7 @@ impl Cluster {
         for node in 0..5 {
             // A node answers `retry` until it has got the catalog.
             let has_catalog = async {
-                while Standing::read(&*cluster.nodes[node].0).is_err() {
+                while ServiceState::read(&*cluster.nodes[node].0).is_err() {
                     tokio::time::sleep(Duration::from_millis(10)).await;
                 }
             };

@@ -17,7 +17,7 @@ use crate::api::envelope::{ToolError, ToolResult, retry, storage_error};
 use crate::api::{Api, random_bytes};
 
 /// What a shard needs from the catalog before a run starts.
-struct Published {
+struct StartData {
     /// Neither this nor the bindings if the process is retired (VERSIONS).
     version: Option<VersionRow>,
     bindings: Option<InstallRules>,
@@ -29,7 +29,7 @@ impl Api {
         let shard = call.shard.ok_or_else(|| retry("the call has no shard"))?;
         let (a, org) = (&call.arguments, &call.caller.org);
         let process = a.required_string("process")?;
-        let Published { version, bindings, pauses } = self.find_version(org, &process, a.number("version")).await?;
+        let StartData { version, bindings, pauses } = self.find_version(org, &process, a.number("version")).await?;
         let rules = bindings.as_ref().map(|row| &row.rules);
         let mut start = BoundStart {
             run: RunId(ShardedId { shard, random: random_bytes()? }),
@@ -77,7 +77,7 @@ impl Api {
     }
 
     /// The given version, or the latest.
-    async fn find_version(&self, org: &str, process: &str, version: Option<u64>) -> Result<Published, Refusal> {
+    async fn find_version(&self, org: &str, process: &str, version: Option<u64>) -> Result<StartData, Refusal> {
         let find = |state: &GroupState| {
             let row = match version.map(u32::try_from) {
                 None => catalog::latest(state, org, process)?,
@@ -86,7 +86,7 @@ impl Api {
             };
             let version = row.filter(|row| !row.retired);
             let bindings = if version.is_some() { bindings::rules(state, org, process)? } else { None };
-            Ok(Published { version, bindings, pauses: pauses::get(state, org)?.for_shards(org) })
+            Ok(StartData { version, bindings, pauses: pauses::get(state, org)?.for_shards(org) })
         };
         let found = find(&self.groups.catalog_for_starts().await?).map_err(|e| storage_error(&e))?;
         if found.version.is_some() {

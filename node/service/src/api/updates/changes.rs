@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::Api;
 use crate::api::calls::call::{CallResponse, PeerRequest, PeerResponse};
-use crate::runner::{Job, Next, Scope};
+use crate::runner::{Job, JobScope, NextRound};
 
 /// After this time without a change, the node asks again: another node may lead the shard now.
 const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -35,19 +35,19 @@ pub struct FollowChanges<'a> {
 
 impl Job for FollowChanges<'_> {
     const NAME: &'static str = "subscriptions";
-    const SCOPE: Scope = Scope::AllShards;
+    const SCOPE: JobScope = JobScope::AllShards;
     const INTERVAL: Duration = Duration::from_millis(25);
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         if self.api.subscriptions.is_empty() {
             self.after = None;
-            return Ok(Next::Later);
+            return Ok(NextRound::Later);
         }
         let changes =
             self.api.changes_after(ChangesQuery { shard: self.shard, after: self.after }).await.map_err(|e| e.0)?;
         self.api.subscriptions.notify(changes.topics.as_ref());
         self.after = Some(changes.index);
-        Ok(Next::Now)
+        Ok(NextRound::Now)
     }
 
     async fn wait(&mut self, retry_in: Option<Duration>) {
@@ -63,14 +63,14 @@ pub struct EndSubscriptions<'a>(pub &'a Api);
 
 impl Job for EndSubscriptions<'_> {
     const NAME: &'static str = "subscription_health";
-    const SCOPE: Scope = Scope::Node;
+    const SCOPE: JobScope = JobScope::Node;
     const INTERVAL: Duration = Duration::from_secs(2);
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         if !self.0.subscriptions.is_empty() && !self.0.reaches_majority().await {
             self.0.subscriptions.end_all();
         }
-        Ok(Next::Later)
+        Ok(NextRound::Later)
     }
 }
 

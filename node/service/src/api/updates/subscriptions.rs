@@ -10,7 +10,7 @@ use quorate_statemachine::shard::topics::Topic;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::waves::Wave;
+use super::waves::WorkListWakeups;
 use crate::api::work::work_list::WorkList;
 
 /// How many subscriptions a caller can have on a node.
@@ -19,7 +19,7 @@ const SUBSCRIPTIONS_MAX: usize = 100;
 pub const RESOURCES_MAX: usize = 64;
 
 /// How many subscribers of a run, or of people's work, are notified at once. The others are notified later, one after another:
-/// thousands of reads at the same moment would delay other calls. Agents are notified in waves instead ([`Wave`]).
+/// thousands of reads at the same moment would delay other calls. Agents are notified in waves instead ([`WorkListWakeups`]).
 const AT_ONCE: usize = 4;
 /// Time between two of these later notifications.
 const INTERVAL: Duration = Duration::from_millis(5);
@@ -43,7 +43,7 @@ struct Table {
     /// The subscriptions, by topic and subscription number.
     by_topic: BTreeMap<(Topic, u64), Entry>,
     /// The wave of wake-ups for each topic that is a work list of agents.
-    waves: BTreeMap<Topic, Wave>,
+    waves: BTreeMap<Topic, WorkListWakeups>,
     /// How many subscriptions each caller has.
     callers: BTreeMap<CallerKey, usize>,
 }
@@ -77,7 +77,7 @@ struct Entry {
     subscriber: Arc<Subscriber>,
     /// The bits of the resources with this topic.
     resources: u64,
-    /// The last [`Wave::change`] that the client knows.
+    /// The last [`WorkListWakeups::change`] that the client knows.
     known_change: u64,
 }
 
@@ -142,7 +142,7 @@ impl Subscriptions {
         let number = table.last_number;
         for (topic, resources) in &topics {
             if let Some(list) = lists.remove(topic) {
-                table.waves.entry(*topic).or_insert_with(|| Wave::new(list));
+                table.waves.entry(*topic).or_insert_with(|| WorkListWakeups::new(list));
             }
             let known_change = table.waves.get(topic).map_or(0, |wave| wave.change);
             let entry = Entry { subscriber: Arc::clone(&subscriber), resources: *resources, known_change };

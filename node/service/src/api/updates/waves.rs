@@ -11,7 +11,7 @@ use crate::api::access::server_reader;
 use crate::api::lists::list::Position;
 use crate::api::lists::page::page_of;
 use crate::api::work::work_list::WorkList;
-use crate::runner::{Job, Next, Scope};
+use crate::runner::{Job, JobScope, NextRound};
 
 /// Time for the agents of one round to claim their steps.
 const ROUND: Duration = Duration::from_millis(100);
@@ -21,7 +21,7 @@ const WIDTH_MAX: usize = 64;
 const COUNTED_MAX: usize = 16;
 
 /// A work list for which agents wait at this node.
-pub(crate) struct Wave {
+pub(crate) struct WorkListWakeups {
     pub(crate) list: WorkList,
     /// Counts the changes of the list.
     pub(crate) change: u64,
@@ -33,7 +33,7 @@ pub(crate) struct Wave {
     oldest: Option<WorkKey>,
 }
 
-impl Wave {
+impl WorkListWakeups {
     pub(crate) fn new(list: WorkList) -> Self {
         Self { list, change: 0, last_told: 0, width: 0, oldest: None }
     }
@@ -57,13 +57,13 @@ pub struct WidenWaves<'a>(pub &'a Api);
 
 impl Job for WidenWaves<'_> {
     const NAME: &'static str = "waves";
-    const SCOPE: Scope = Scope::Node;
+    const SCOPE: JobScope = JobScope::Node;
     const INTERVAL: Duration = ROUND;
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         let waves = self.0.subscriptions.waves();
         join_all(waves.into_iter().map(|(topic, change, list)| self.0.next_round(topic, change, list))).await;
-        Ok(Next::Later)
+        Ok(NextRound::Later)
     }
 
     async fn wait(&mut self, _: Option<Duration>) {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use agentprocess::json::{self, Object, Value};
 use futures_util::future::BoxFuture;
-use quorate_model::inbound::{self, Content, Delivery, Inputs, Request, Wish};
+use quorate_model::inbound::{self, Content, Delivery, Inputs, Intent, Request};
 use quorate_proto::bindings::InboundAction;
 use quorate_proto::inbound::InboundMode;
 use quorate_proto::webhooks::WebhookId;
@@ -16,7 +16,7 @@ use quorate_statemachine::shard::refuse::run_not_found;
 use sha2::{Digest as _, Sha512};
 use tokio::time::Instant;
 
-use super::{Accepted, Verified};
+use super::{Accepted, VerifiedRequest};
 use crate::api::calls::arguments::Arguments;
 use crate::api::calls::call::Call;
 use crate::api::envelope::retry;
@@ -38,7 +38,7 @@ impl Api {
     /// A refused delivery leaves its id free. After `retry`, it may have taken effect.
     ///
     /// The elements of a list are delivered in their order. If one is refused, so is the request, but the others have taken effect.
-    pub fn accept_delivery(&self, verified: Verified) -> BoxFuture<'_, Result<Accepted, Refusal>> {
+    pub fn accept_delivery(&self, verified: VerifiedRequest) -> BoxFuture<'_, Result<Accepted, Refusal>> {
         Box::pin(async move {
             let WebhookId { org, process, .. } = &verified.request.webhook;
             let declared = |catalog: &GroupState| {
@@ -56,7 +56,7 @@ impl Api {
             let deadline = Instant::now() + LIST_TIME_LIMIT;
             let mut outcomes: Vec<Outcome> = Vec::new();
             for Delivery { id, wish } in deliveries {
-                let note = if let Wish::Act(content) = &wish { content.note() } else { None };
+                let note = if let Intent::Act(content) = &wish { content.note() } else { None };
                 let result = if Instant::now() < deadline {
                     Box::pin(self.deliver_once(&verified, id.as_deref(), wish)).await
                 } else {
@@ -75,25 +75,30 @@ impl Api {
         })
     }
 
-    async fn deliver_once(&self, verified: &Verified, id: Option<&str>, wish: Wish) -> Result<Accepted, Refusal> {
+    async fn deliver_once(
+        &self,
+        verified: &VerifiedRequest,
+        id: Option<&str>,
+        wish: Intent,
+    ) -> Result<Accepted, Refusal> {
         let WebhookId { org, process, name } = &verified.request.webhook;
         let mut ignores_conflict = verified.binding.options.ignores_conflicts;
         let delivery = format!("{process}/{name}/{}", id.unwrap_or_default());
         let request = request_id(&delivery);
         let refusal = match wish {
-            Wish::Ignored(reason) => return Ok(Accepted::Ignored(reason)),
-            Wish::Act(_) if verified.request.test && verified.mode() == Some(InboundMode::Live) => {
+            Intent::Ignored(reason) => return Ok(Accepted::Ignored(reason)),
+            Intent::Act(_) if verified.request.test && verified.mode() == Some(InboundMode::Live) => {
                 Refusal::new(Code::Invalid, "This webhook has mode: live. Remove mode=test from the URL.")
             }
-            Wish::Act(_) if self.was_test_of_earlier_release(org, &delivery).await? => return Ok(Accepted::Repeated),
-            Wish::Act(content) => match self.deliver(verified, &content, &request).await {
+            Intent::Act(_) if self.was_test_of_earlier_release(org, &delivery).await? => return Ok(Accepted::Repeated),
+            Intent::Act(content) => match self.deliver(verified, &content, &request).await {
                 Ok(accepted) => return Ok(accepted),
                 Err(refusal) => {
                     ignores_conflict &= !is_retired(refusal.code, &verified.binding.action);
                     for_sender(refusal, &verified.binding.action, content.absent)
                 }
             },
-            Wish::Invalid(refusal) => refusal,
+            Intent::Invalid(refusal) => refusal,
         };
         // The first delivery may be the cause of the refusal: its event has ended the run, for example.
         if refusal.code != Code::Retry && id.is_some() && self.has_taken_effect(org, request).await? {
@@ -112,7 +117,7 @@ impl Api {
     }
 
     /// A run that a delivery names by its id has its own mode. It is not found if the bindings or the URL choose the other one.
-    async fn is_for_test_run(&self, delivery: &Verified, content: &Content) -> Result<bool, Refusal> {
+    async fn is_for_test_run(&self, delivery: &VerifiedRequest, content: &Content) -> Result<bool, Refusal> {
         let chosen = delivery.mode().map(|mode| mode == InboundMode::Test);
         if !matches!(delivery.binding.action, InboundAction::EventByRun { .. }) {
             return Ok(chosen.unwrap_or(false));
@@ -122,7 +127,7 @@ impl Api {
         if chosen.is_none_or(|chosen| chosen == is_test) { Ok(is_test) } else { Err(run_not_found()) }
     }
 
-    async fn deliver(&self, delivery: &Verified, content: &Content, request: &str) -> Result<Accepted, Refusal> {
+    async fn deliver(&self, delivery: &VerifiedRequest, content: &Content, request: &str) -> Result<Accepted, Refusal> {
         let test = self.is_for_test_run(delivery, content).await?;
         if content.is_test_only && !test {
             return Ok(Accepted::Ignored(inbound::TEST_IGNORED.to_owned()));

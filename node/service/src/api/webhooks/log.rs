@@ -13,7 +13,7 @@ use quorate_statemachine::shard::webhooks::counts::REFUSALS_TOLD;
 use quorate_statemachine::shard::webhooks::deliveries::DELIVERIES_MAX;
 
 use super::accept::Outcome;
-use super::{Accepted, Verified};
+use super::{Accepted, VerifiedRequest};
 use crate::api::Api;
 
 const TIME_LIMIT: Duration = Duration::from_secs(1);
@@ -26,18 +26,18 @@ const ACCEPTED_INTERVAL_MS: i64 = 1000;
 
 /// Keeps strangers and busy senders from filling the Raft log.
 #[derive(Default)]
-pub(crate) struct LogLimits(Mutex<Recent>);
+pub(crate) struct LogLimits(Mutex<RecentRequests>);
 
 /// The recent requests to webhooks. Its times are uptimes.
 #[derive(Default)]
-struct Recent {
+struct RecentRequests {
     /// The time of the first unverified request, and how many there were since.
     unverified: BTreeMap<WebhookId, (i64, u32)>,
     accepted: BTreeMap<WebhookId, i64>,
 }
 
 impl LogLimits {
-    fn lock(&self) -> MutexGuard<'_, Recent> {
+    fn lock(&self) -> MutexGuard<'_, RecentRequests> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -88,7 +88,7 @@ impl Api {
         }
     }
 
-    pub(super) async fn log_verified(&self, verified: &Verified, outcomes: &[Outcome]) {
+    pub(super) async fn log_verified(&self, verified: &VerifiedRequest, outcomes: &[Outcome]) {
         let mut counts: BTreeMap<DeliveryResult, u32> = BTreeMap::new();
         let mut entries = Vec::new();
         for Outcome { id, result, note } in outcomes {

@@ -36,7 +36,7 @@ pub struct InboundRequest {
 }
 
 /// A request with a valid signature.
-pub struct Verified {
+pub struct VerifiedRequest {
     request: InboundRequest,
     binding: InboundWebhook,
     /// The names of all inbound webhooks of the process.
@@ -44,7 +44,7 @@ pub struct Verified {
     pub caller: Caller,
 }
 
-impl Verified {
+impl VerifiedRequest {
     pub fn body(&self) -> &[u8] {
         self.request.body.as_deref().unwrap_or_default()
     }

@@ -11,14 +11,14 @@ use quorate_proto::inbound::{Encoding, HeaderPart};
 use quorate_proto::webhooks::WebhookId;
 use quorate_proto::{Caller, Code, FeatureLevels, Refusal};
 
-use super::{InboundError, InboundRequest, Verified};
+use super::{InboundError, InboundRequest, VerifiedRequest};
 use crate::api::Api;
 
 /// How far a signed timestamp may be from this node's clock.
 const TOLERANCE_S: u64 = 300;
 
 impl Api {
-    pub fn verify_delivery(&self, request: InboundRequest) -> BoxFuture<'_, Result<Verified, InboundError>> {
+    pub fn verify_delivery(&self, request: InboundRequest) -> BoxFuture<'_, Result<VerifiedRequest, InboundError>> {
         Box::pin(async move {
             let WebhookId { org, process, name } = &request.webhook;
             let (binding, bound) = self.inbound_webhook(&request.webhook).await?;
@@ -29,7 +29,7 @@ impl Api {
             }
             let mut caller = Caller::trigger(org, process, name);
             caller.client.address.clone_from(&request.address);
-            Ok(Verified { request, binding, bound, caller })
+            Ok(VerifiedRequest { request, binding, bound, caller })
         })
     }
 

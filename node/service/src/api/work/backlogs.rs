@@ -26,7 +26,7 @@ const OWN_BONUS_MS: i64 = 500;
 const BACKLOG_LIFE: Duration = Duration::from_secs(10);
 
 /// The key is a hash of caller and filter.
-pub(crate) struct Backlogs(Mutex<ExpiringMap<[u8; 32], Arc<Shared>>>);
+pub(crate) struct Backlogs(Mutex<ExpiringMap<[u8; 32], Arc<SharedBacklog>>>);
 
 impl Default for Backlogs {
     fn default() -> Self {
@@ -35,7 +35,7 @@ impl Default for Backlogs {
 }
 
 #[derive(Default)]
-struct Shared {
+struct SharedBacklog {
     shards: Mutex<BTreeMap<u16, OldestStep>>,
     /// When the last survey started, and when the next is due. The call that surveys holds this lock.
     survey: tokio::sync::Mutex<Option<(Instant, Instant)>>,
@@ -46,7 +46,7 @@ pub(crate) struct Backlog<'a> {
     api: &'a Api,
     caller: &'a Caller,
     filter: &'a StepFilter,
-    shared: Arc<Shared>,
+    shared: Arc<SharedBacklog>,
 }
 
 /// Whether this is the query that [`Backlog::starving_shard`] sends for all agents together, with a caller that has no id.

@@ -51,7 +51,7 @@ pub(crate) struct WorkBatches {
 struct Queue {
     calls: Mutex<VecDeque<oneshot::Sender<OfferedStep>>>,
     /// The call that asks holds this lock. Only it removes calls.
-    known: tokio::sync::Mutex<Known>,
+    known: tokio::sync::Mutex<LeaderAnswers>,
 }
 
 impl Queue {
@@ -65,7 +65,7 @@ impl Queue {
 
 /// The leaders' last answers about a list.
 #[derive(Default)]
-struct Known {
+struct LeaderAnswers {
     /// The oldest free step of each shard that has one.
     oldest: Vec<WorkKey>,
     /// When all leaders have answered, and a step was ready.
@@ -113,13 +113,13 @@ impl Api {
             if known.failed.is_some_and(|at| at.elapsed() < FAILURE_PAUSE) {
                 lock(&queue.calls).clear();
             } else if self.serve_queue(list, &queue, &mut known).await.is_none() {
-                *known = Known { failed: Some(Instant::now()), ..Known::default() };
+                *known = LeaderAnswers { failed: Some(Instant::now()), ..LeaderAnswers::default() };
             }
         }
     }
 
     /// Asks one question for all waiting calls. `None` if a leader did not answer.
-    async fn serve_queue(&self, list: &WorkList, queue: &Queue, known: &mut Known) -> Option<()> {
+    async fn serve_queue(&self, list: &WorkList, queue: &Queue, known: &mut LeaderAnswers) -> Option<()> {
         if queue.count_waiting() > 1 {
             known.contended = Some(Instant::now());
         }
@@ -160,7 +160,7 @@ impl Api {
     }
 
     /// Asks all leaders for their oldest free steps. A wait ends with the first leader that has one.
-    async fn survey(&self, list: &WorkList, known: &mut Known, question: Question) -> Option<()> {
+    async fn survey(&self, list: &WorkList, known: &mut LeaderAnswers, question: Question) -> Option<()> {
         let mut by_leader: BTreeMap<Option<u64>, Vec<u16>> = BTreeMap::new();
         for shard in 0..self.groups.shards().total {
             match self.groups.leader(GroupId::Shard(shard)) {

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use quorate_env::object_storage::error_text;
-use quorate_raft::blocker::{BlockReason, Waiting};
+use quorate_raft::blocker::{BlockReason, BlockedWork};
 use quorate_raft::groups::{Groups as _, async_trait};
 use tokio::time::{Instant, sleep};
 
 use super::chain::read_mark;
-use super::findings::Fault;
-use super::{Role, Stores};
-use crate::announce::{CallStores, Place, Places};
+use super::findings::StoreFault;
+use super::{StoreRole, Stores};
+use crate::announce::{AnnouncementStore, AnnouncementStores, CallStores};
 
 const FIRST_TEST_POLL: Duration = Duration::from_millis(50);
 
@@ -22,27 +22,27 @@ impl CallStores for Stores {
         self.own_url().is_some() || self.findings().history.needed().next().is_some()
     }
 
-    async fn places(&self) -> Result<Places, BlockReason> {
+    async fn places(&self) -> Result<AnnouncementStores, BlockReason> {
         let history = self.refresh();
-        let mut places = Places::default();
-        for (url, role) in self.roles(&history).into_iter().filter(|(_, role)| *role != Role::Files) {
+        let mut places = AnnouncementStores::default();
+        for (url, role) in self.roles(&history).into_iter().filter(|(_, role)| *role != StoreRole::Files) {
             let is_waived = history.is_waived(&url);
             match self.known_fault(&url, role).await? {
                 Some(fault) if !is_waived => return Err(fault.reason(role)),
-                Some(Fault::Fails(_)) => continue,
-                Some(Fault::NoCreateOnly(_) | Fault::Emptied) | None => {}
+                Some(StoreFault::Fails(_)) => continue,
+                Some(StoreFault::NoCreateOnly(_) | StoreFault::Emptied) | None => {}
             }
             let store = match self.open(&url).await.map_err(|error| self.report(Some(&url), error)) {
                 Err(_) if is_waived => continue,
                 opened => opened?,
             };
-            let place = || Place { url: url.clone(), store: store.clone(), is_waived };
+            let place = || AnnouncementStore { url: url.clone(), store: store.clone(), is_waived };
             // With relatives, the read also covers a store that has stopped to refuse overwrites since its last test.
-            if role == Role::Earlier || is_waived || !history.replaced.is_empty() {
+            if role == StoreRole::Earlier || is_waived || !history.replaced.is_empty() {
                 places.searched.push(place());
             }
             // A node without `backup.url` announces in an earlier store, since that can be restored again.
-            if role == Role::Own || (self.own_url().is_none() && places.own.is_none()) {
+            if role == StoreRole::Own || (self.own_url().is_none() && places.own.is_none()) {
                 places.own = Some(place());
             }
         }
@@ -54,7 +54,7 @@ impl CallStores for Stores {
         self.ensure_own_mark().await?;
         let history = self.findings().history.clone();
         let mut needed = self.roles(&history);
-        needed.retain(|url, role| *role != Role::Files && !history.is_waived(url));
+        needed.retain(|url, role| *role != StoreRole::Files && !history.is_waived(url));
         let each: Vec<_> = needed.iter().map(|(url, role)| self.confirm_store(url, *role)).collect();
         try_join_all(each).await?;
         self.check_may_act()?;
@@ -86,7 +86,7 @@ impl CallStores for Stores {
 
 impl Stores {
     fn check_may_act(&self) -> Result<(), BlockReason> {
-        match self.groups.authority().stops(Waiting::Effects) {
+        match self.groups.authority().stops(BlockedWork::Effects) {
             Some(blocker) => Err(blocker.reason),
             None if self.findings().is_in_service() => Ok(()),
             None => Err(BlockReason::Held),
@@ -94,13 +94,13 @@ impl Stores {
     }
 
     /// Waits for the first test of the own store, since an announcement could otherwise overwrite that of another cluster.
-    async fn known_fault(&self, url: &str, role: Role) -> Result<Option<Fault>, BlockReason> {
+    async fn known_fault(&self, url: &str, role: StoreRole) -> Result<Option<StoreFault>, BlockReason> {
         loop {
             self.check_may_act()?;
             {
                 let mut findings = self.findings();
                 let found = findings.of(url);
-                if role != Role::Own || found.last_test.is_some() || found.fault.is_some() {
+                if role != StoreRole::Own || found.last_test.is_some() || found.fault.is_some() {
                     return Ok(found.known_fault().cloned());
                 }
             }
@@ -109,7 +109,7 @@ impl Stores {
     }
 
     /// Reads the chain only if the last check is too old, as with a slow store.
-    async fn confirm_store(&self, url: &str, role: Role) -> Result<(), BlockReason> {
+    async fn confirm_store(&self, url: &str, role: StoreRole) -> Result<(), BlockReason> {
         let history = self.findings().history.clone();
         let leased_chain = {
             let mut findings = self.findings();

@@ -17,8 +17,8 @@ use quorate_raft::raft::Replacement;
 use tokio::time::Instant;
 
 use super::chain::{Chain, Link, OwnerFile, Store, create_first, overwrite_first};
-use super::findings::Fault;
-use super::{Role, Stores};
+use super::findings::StoreFault;
+use super::{StoreRole, Stores};
 
 /// A takeover follows its challenge later than this. So for this long after a node has read the chain, its cluster has no successor.
 const LEASE: Duration = Duration::from_secs(5);
@@ -27,10 +27,10 @@ const APPENDS_MAX: usize = 12;
 
 impl Stores {
     /// Returns the fault that it has added to the findings.
-    pub(super) async fn check(&self, url: &str, role: Role) -> Option<Fault> {
+    pub(super) async fn check(&self, url: &str, role: StoreRole) -> Option<StoreFault> {
         let mut chain = self.known_chain(url, role);
         let checked = self.check_chain(url, role, &mut chain).await;
-        let fault = checked.unwrap_or_else(|error| Some(Fault::Fails(error_text(error))));
+        let fault = checked.unwrap_or_else(|error| Some(StoreFault::Fails(error_text(error))));
         self.note(|findings| {
             let found = findings.of(url);
             if fault.is_some() {
@@ -47,16 +47,16 @@ impl Stores {
 
     /// What need not be read again. A store without its mark can be emptied a second time, and nothing would show that. One
     /// without create-only writes can change a link.
-    pub(super) fn known_chain(&self, url: &str, role: Role) -> Chain {
+    pub(super) fn known_chain(&self, url: &str, role: StoreRole) -> Chain {
         let mut findings = self.findings();
         let found = findings.of(url);
-        let can_change = matches!(found.known_fault(), Some(Fault::Emptied | Fault::NoCreateOnly(_)));
+        let can_change = matches!(found.known_fault(), Some(StoreFault::Emptied | StoreFault::NoCreateOnly(_)));
         let known = if can_change { Chain::default() } else { found.chain.clone() };
-        Chain { reads_mark: role != Role::Files, ..known }
+        Chain { reads_mark: role != StoreRole::Files, ..known }
     }
 
     /// The part of a check that only reads. It needs no leader, so it also works while the node starts.
-    pub(super) async fn look(&self, url: &str, role: Role) -> anyhow::Result<()> {
+    pub(super) async fn look(&self, url: &str, role: StoreRole) -> anyhow::Result<()> {
         let mut chain = self.known_chain(url, role);
         let history = self.findings().history.clone();
         self.read_chain(url, &mut chain, &history).await?;
@@ -73,21 +73,21 @@ impl Stores {
         Ok(store)
     }
 
-    async fn check_chain(&self, url: &str, role: Role, chain: &mut Chain) -> anyhow::Result<Option<Fault>> {
+    async fn check_chain(&self, url: &str, role: StoreRole, chain: &mut Chain) -> anyhow::Result<Option<StoreFault>> {
         let history = self.findings().history.clone();
         let asked = Instant::now();
         let store = self.read_chain(url, chain, &history).await?;
         let is_emptied = history.is_emptied(url, chain.mark.as_ref());
         if !self.findings().is_in_service() {
-            return Ok(is_emptied.then_some(Fault::Emptied));
+            return Ok(is_emptied.then_some(StoreFault::Emptied));
         }
         self.keep(url, role, &*store, chain, &history).await?;
-        if role != Role::Files && !is_emptied && history.mark(url).is_none() {
+        if role != StoreRole::Files && !is_emptied && history.mark(url).is_none() {
             let mark = chain.ensure_mark(&*store).await?;
             self.remember(url, role, &mark).await?;
         }
         if is_emptied || self.findings().history.is_emptied(url, chain.mark.as_ref()) {
-            return Ok(Some(Fault::Emptied));
+            return Ok(Some(StoreFault::Emptied));
         }
         self.findings().of(url).owned_until = Some(asked + LEASE);
         Ok(None)
@@ -113,7 +113,7 @@ impl Stores {
     async fn keep(
         &self,
         url: &str,
-        role: Role,
+        role: StoreRole,
         store: &dyn ObjectStore,
         chain: &mut Chain,
         history: &History,
@@ -133,7 +133,7 @@ impl Stores {
     }
 
     /// What this cluster still has to say in a chain. It makes no announced call until then.
-    pub(super) fn missing_link(&self, role: Role, chain: &Chain, history: &History) -> Option<Link> {
+    pub(super) fn missing_link(&self, role: StoreRole, chain: &Chain, history: &History) -> Option<Link> {
         let cluster = self.cluster.clone();
         if chain.challenger_of(&cluster).is_some() {
             return Some(Link::Answer { cluster });
@@ -145,7 +145,7 @@ impl Stores {
         if self.has_acted.load(Ordering::Relaxed) && chain.can_undo(&cluster) {
             return Some(Link::Acted { cluster });
         }
-        let url = self.own_url().filter(|_| role == Role::Earlier)?;
+        let url = self.own_url().filter(|_| role == StoreRole::Earlier)?;
         let mark = self.known_mark(&url);
         // Until a node has written there, the URL can be a typo.
         if mark.is_none() && self.findings().of(&url).chain.first.is_none() {
@@ -167,7 +167,7 @@ impl Stores {
     pub(super) async fn ensure_own_mark(&self) -> Result<(), BlockReason> {
         let lacks_mark = |url: &String| self.known_mark(url).is_none() && !self.findings().history.is_waived(url);
         let Some(url) = self.own_url().filter(lacks_mark) else { return Ok(()) };
-        self.check(&url, Role::Own).await.map_or(Ok(()), |fault| Err(fault.reason(Role::Own)))
+        self.check(&url, StoreRole::Own).await.map_or(Ok(()), |fault| Err(fault.reason(StoreRole::Own)))
     }
 
     async fn keep_first(&self, store: &dyn ObjectStore, chain: &Chain, history: &History) -> anyhow::Result<()> {
@@ -183,16 +183,16 @@ impl Stores {
 
     /// Adds a store to the history. That also ends the waiver of `backup.url`. This store must have passed its test: without
     /// create-only writes, another node could overwrite the mark.
-    async fn remember(&self, url: &str, role: Role, mark: &str) -> anyhow::Result<()> {
+    async fn remember(&self, url: &str, role: StoreRole, mark: &str) -> anyhow::Result<()> {
         let is_wanted = {
             let mut findings = self.findings();
             let is_waived = findings.history.is_waived(url);
             let test = findings.of(url).last_test.as_ref();
             let has_passed = test.is_some_and(|test| test.fault.is_none() && (test.was_waived || !is_waived));
             match role {
-                Role::Own if is_waived => has_passed && findings.of(url).any_fault().is_none(),
-                Role::Own => has_passed,
-                Role::Earlier | Role::Files => findings.history.needed().any(|needed| needed == url),
+                StoreRole::Own if is_waived => has_passed && findings.of(url).any_fault().is_none(),
+                StoreRole::Own => has_passed,
+                StoreRole::Earlier | StoreRole::Files => findings.history.needed().any(|needed| needed == url),
             }
         };
         if !is_wanted || self.groups.feature_level() < FeatureLevels::STORES {

@@ -14,12 +14,12 @@ use quorate_proto::stores::{History, KnownStore, store_key};
 
 use super::chain::{self, Chain, Store};
 use super::failure;
-use crate::announce::objects::{self, Announced};
+use crate::announce::objects::{self, AnnouncementObject};
 use crate::backup::{GroupProgress, Storage, clusters, is_in_future};
 
 /// What a restore knows before it reads other backups.
 #[derive(Default)]
-pub struct Search {
+pub struct BackupSearch {
     /// The history of stores from the source's latest catalog.
     pub history: History,
     /// When the source was itself restored. That restore has read the backups that had ended by then.
@@ -32,7 +32,7 @@ pub struct Search {
 }
 
 #[derive(Default)]
-pub struct Family {
+pub struct RelatedBackups {
     /// The history of stores for the restored cluster.
     pub history: History,
     /// The backups that can know more than the source. If the history lacks the cluster of one, it can also be unrelated.
@@ -99,8 +99,8 @@ pub(super) fn learn(history: &mut History, chain: &Chain) {
     history.replaced.extend(relatives);
 }
 
-impl Family {
-    pub async fn find(source: &Storage, search: &Search) -> Self {
+impl RelatedBackups {
+    pub async fn find(source: &Storage, search: &BackupSearch) -> Self {
         let mut family = Self { history: search.history.clone(), ..Self::default() };
         family.history.replaced.insert(source.cluster().to_owned());
         family.read_stores(source, search).await;
@@ -109,7 +109,7 @@ impl Family {
         family
     }
 
-    async fn read_stores(&mut self, source: &Storage, search: &Search) {
+    async fn read_stores(&mut self, source: &Storage, search: &BackupSearch) {
         let first = source.url().map(store_key).unwrap_or_default();
         if source.url().is_some() && self.history.mark(&first).is_none() {
             self.history.stores.insert(first.clone(), KnownStore::Needed { mark: None });
@@ -183,7 +183,7 @@ impl Family {
             .push(format!("{failure}. That matters only if this cluster or a related one has a backup there"));
     }
 
-    async fn find_other_clusters(&mut self, source: &Storage, search: &Search) {
+    async fn find_other_clusters(&mut self, source: &Storage, search: &BackupSearch) {
         let with_backup = self.stores.values().flat_map(|found| &found.clusters);
         let mut ids: BTreeSet<_> = with_backup.chain(&self.history.replaced).cloned().collect();
         ids.remove(source.cluster());
@@ -245,8 +245,8 @@ impl Family {
     }
 
     /// The last object of a call from the wanted number on, in any readable store.
-    pub async fn announcement(&self, wanted: &Announcement) -> anyhow::Result<Option<Announced>> {
-        let mut last: Option<Announced> = None;
+    pub async fn announcement(&self, wanted: &Announcement) -> anyhow::Result<Option<AnnouncementObject>> {
+        let mut last: Option<AnnouncementObject> = None;
         // The next object can be in a store that was searched already.
         for _ in 0..self.stores.len() {
             let number = last.as_ref().map_or(wanted.number, |last| last.number + 1);

@@ -10,15 +10,15 @@ use quorate_env::object_storage::error_text;
 use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::FeatureLevels;
 use quorate_proto::released_texts::NodeProblem;
-use quorate_raft::blocker::Waiting;
+use quorate_raft::blocker::BlockedWork;
 use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::Replacement;
 use tokio::time::{Instant, timeout};
 
-use super::findings::{Fault, Test};
-use super::{Role, Stores};
+use super::findings::{ContractTestResult, StoreFault};
+use super::{StoreRole, Stores};
 use crate::backup::contract;
-use crate::runner::{Job, Next, Scope};
+use crate::runner::{Job, JobScope, NextRound};
 
 /// A store that is down delays the start of a node by this much.
 const START_TIMEOUT: Duration = Duration::from_secs(3);
@@ -55,7 +55,7 @@ impl Stores {
         KeepStores { stores: Arc::clone(self), running: BTreeMap::new(), in_service_since: None }
     }
 
-    fn watched(&self) -> BTreeMap<String, Role> {
+    fn watched(&self) -> BTreeMap<String, StoreRole> {
         let roles = self.roles(&self.refresh());
         let mut findings = self.findings();
         findings.stores.retain(|url, _| roles.contains_key(url));
@@ -71,10 +71,12 @@ impl Stores {
         let is_waived = findings.history.is_waived(url);
         let found = findings.of(url);
         let last = found.last_test.as_ref().filter(|test| test.was_waived == is_waived);
-        let Some(Test { at, fault, .. }) = last else { return true };
+        let Some(ContractTestResult { at, fault, .. }) = last else { return true };
         match fault {
-            Some(Fault::NoCreateOnly(_)) => at.elapsed() >= if is_waived { TEST_INTERVAL } else { RETEST_INTERVAL },
-            Some(Fault::Fails(_) | Fault::Emptied) => true,
+            Some(StoreFault::NoCreateOnly(_)) => {
+                at.elapsed() >= if is_waived { TEST_INTERVAL } else { RETEST_INTERVAL }
+            }
+            Some(StoreFault::Fails(_) | StoreFault::Emptied) => true,
             None => at.elapsed() >= TEST_INTERVAL || found.call_failure.as_ref().is_some_and(|(failed, _)| failed > at),
         }
     }
@@ -90,8 +92,8 @@ impl Stores {
             contract::probe_in(&self.cluster, &tester)
         };
         let fault = match self.open(&url).await {
-            Ok(store) => contract::test(&*store, &probe).await.iter().find_map(Fault::of),
-            Err(error) => Some(Fault::Fails(error_text(error))),
+            Ok(store) => contract::test(&*store, &probe).await.iter().find_map(StoreFault::of),
+            Err(error) => Some(StoreFault::Fails(error_text(error))),
         };
         self.note(|findings| {
             // The next call then waits for a check, which adds the store to the history.
@@ -103,7 +105,7 @@ impl Stores {
             if fault.is_some() {
                 found.call_failure = None;
             }
-            found.last_test = Some(Test { at: Instant::now(), was_waived, fault });
+            found.last_test = Some(ContractTestResult { at: Instant::now(), was_waived, fault });
         });
     }
 
@@ -123,7 +125,7 @@ impl Stores {
             findings.replacement = findings.replacement.take().or(replacement);
             findings.is_confirmed |= peers.values().any(|peer| peer.is_confirmed);
             findings.has_unblocked_peer =
-                peers.values().any(|peer| peer.is_confirmed && peer.stops(Waiting::AnnouncedCalls).is_none());
+                peers.values().any(|peer| peer.is_confirmed && peer.stops(BlockedWork::AnnouncedCalls).is_none());
         });
     }
 
@@ -146,11 +148,11 @@ impl KeepStores {
 
 impl Job for KeepStores {
     const NAME: &'static str = "owners";
-    const SCOPE: Scope = Scope::Node;
+    const SCOPE: JobScope = JobScope::Node;
     const INTERVAL: Duration = Duration::from_secs(2);
 
     /// A failed check is no error, since a back-off would miss a challenge.
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         self.running.retain(|_, task| !task.is_finished());
         let stores = Arc::clone(&self.stores);
         let watched = stores.watched();
@@ -160,7 +162,7 @@ impl Job for KeepStores {
         }
         for (url, role) in watched {
             let stores = Arc::clone(&stores);
-            if role == Role::Own && stores.is_test_due(&url) {
+            if role == StoreRole::Own && stores.is_test_due(&url) {
                 self.start(Task::Test, Arc::clone(&stores).test(url.clone()));
             }
             self.start(Task::Check(url.clone()), async move { drop(stores.check(&url, role).await) });
@@ -170,6 +172,6 @@ impl Job for KeepStores {
             stores.has_acted.store(true, Ordering::Relaxed);
         }
         stores.store_replacement().await.map_err(|error| error.to_string())?;
-        Ok(Next::Later)
+        Ok(NextRound::Later)
     }
 }

@@ -30,13 +30,13 @@ use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::RaftGroups;
 use quorate_statemachine::catalog::stores;
 
-use super::Seal;
+use super::BackupCipher;
 use crate::jobs::settings::BACKUP;
-use crate::standing::{Standing, is_copy};
+use crate::standing::{ServiceState, is_copy};
 use chain::{Chain, Store};
-pub use family::{Family, FoundBackup, Search};
-use findings::Findings;
-pub use takeover::{Consent, Takeover};
+pub use family::{BackupSearch, FoundBackup, RelatedBackups};
+use findings::OwnershipFindings;
+pub use takeover::{Takeover, TakeoverConsent};
 
 /// The id of the cluster that owns a store.
 pub async fn owner(store: &dyn ObjectStore) -> Option<String> {
@@ -52,7 +52,7 @@ pub async fn read_owners(store: &dyn ObjectStore, has_announcements: bool) -> Re
 
 /// What a store is to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Role {
+enum StoreRole {
     /// The cluster's own `backup.url`.
     Own,
     /// Another store with announcements that the history needs.
@@ -70,8 +70,8 @@ pub struct Stores {
     pub urls: BTreeMap<String, String>,
     cluster: String,
     /// The keys for reading the backups of related clusters.
-    seal: Arc<Seal>,
-    findings: Mutex<Findings>,
+    seal: Arc<BackupCipher>,
+    findings: Mutex<OwnershipFindings>,
     /// Whether this node has begun a call, or signed a receipt.
     has_acted: AtomicBool,
 }
@@ -83,9 +83,9 @@ impl Stores {
         ask_cluster: AskCluster,
         urls: BTreeMap<String, String>,
         cluster: String,
-        seal: Option<Arc<Seal>>,
+        seal: Option<Arc<BackupCipher>>,
     ) -> Self {
-        let seal = seal.unwrap_or_else(|| Arc::new(Seal::new(None)));
+        let seal = seal.unwrap_or_else(|| Arc::new(BackupCipher::new(None)));
         let findings = Mutex::default();
         Self { groups, open_store, ask_cluster, urls, cluster, seal, findings, has_acted: AtomicBool::new(false) }
     }
@@ -97,13 +97,13 @@ impl Stores {
     /// The other stores whose announcements count.
     pub fn earlier_urls(&self) -> Vec<String> {
         let roles = self.roles(&self.findings().history);
-        roles.into_iter().filter(|(_, role)| *role == Role::Earlier).map(|(url, _)| url).collect()
+        roles.into_iter().filter(|(_, role)| *role == StoreRole::Earlier).map(|(url, _)| url).collect()
     }
 
-    fn roles(&self, history: &History) -> BTreeMap<String, Role> {
-        let mut roles: BTreeMap<_, _> = self.urls.values().map(|url| (store_key(url), Role::Files)).collect();
-        roles.extend(history.needed().map(|url| (url.clone(), Role::Earlier)));
-        roles.extend(self.own_url().map(|url| (url, Role::Own)));
+    fn roles(&self, history: &History) -> BTreeMap<String, StoreRole> {
+        let mut roles: BTreeMap<_, _> = self.urls.values().map(|url| (store_key(url), StoreRole::Files)).collect();
+        roles.extend(history.needed().map(|url| (url.clone(), StoreRole::Earlier)));
+        roles.extend(self.own_url().map(|url| (url, StoreRole::Own)));
         roles
     }
 
@@ -111,7 +111,7 @@ impl Stores {
         self.urls.iter().find(|(_, own)| store_key(own) == url).map(|(setting, _)| setting.as_str())
     }
 
-    fn findings(&self) -> MutexGuard<'_, Findings> {
+    fn findings(&self) -> MutexGuard<'_, OwnershipFindings> {
         self.findings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -122,14 +122,14 @@ impl Stores {
             let catalog = self.groups.local_state(GroupId::Catalog).ok();
             if let Some(history) = catalog.and_then(|catalog| stores::history(&catalog).ok()) {
                 findings.history = history;
-                findings.standing = Standing::of_catalog(&*self.groups).ok();
+                findings.standing = ServiceState::of_catalog(&*self.groups).ok();
             }
             findings.history.clone()
         })
     }
 
     /// Changes the findings, and publishes the blockers that follow from them.
-    fn note<T>(&self, change: impl FnOnce(&mut Findings) -> T) -> T {
+    fn note<T>(&self, change: impl FnOnce(&mut OwnershipFindings) -> T) -> T {
         let mut findings = self.findings();
         let result = change(&mut findings);
         let roles = self.roles(&findings.history);

@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::{anyhow, bail};
 use futures_util::future::{join, join_all, try_join};
 use quorate_env::object_storage::error_text;
-use quorate_env::other_cluster::Presence;
+use quorate_env::other_cluster::ProbeResult;
 use quorate_proto::stores::{History, KnownStore, StoreChange, store_key};
 use quorate_proto::{Code, Refusal};
 use quorate_statemachine::catalog::held::SourceRow;
@@ -19,7 +19,7 @@ use tokio::time::{sleep, timeout};
 
 use super::chain::{Chain, Link, OwnerFile, Store, create_first, overwrite_first};
 use super::family::learn;
-use super::{Role, Stores};
+use super::{StoreRole, Stores};
 use crate::backup::{GroupProgress, Storage};
 
 /// How long a takeover waits for the old cluster to answer. It is longer than the lease of a running cluster.
@@ -31,17 +31,17 @@ const ACCEPT: &str = "quorate cluster release --accept-data-loss";
 
 pub struct Takeover {
     pub source: Option<SourceRow>,
-    pub consent: Consent,
+    pub consent: TakeoverConsent,
 }
 
 /// What the operator has stated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Consent {
+pub enum TakeoverConsent {
     #[default]
     None,
     /// The cluster with this id is stopped, although its address does not prove that.
     Replaces(String),
-    /// Goes on although an old cluster is silent or has run after the restore. Also [waives](Attempt::may_waive) stores.
+    /// Goes on although an old cluster is silent or has run after the restore. Also [waives](StoreTakeover::may_waive) stores.
     DataLoss,
 }
 
@@ -74,11 +74,11 @@ enum Objection {
     Rival,
 }
 
-struct Attempt<'a> {
+struct StoreTakeover<'a> {
     stores: &'a Stores,
     takeover: &'a Takeover,
     url: String,
-    role: Role,
+    role: StoreRole,
     /// The opened store, or `None` if it is left out.
     store: Option<Store>,
     chain: Chain,
@@ -123,8 +123,8 @@ impl Stores {
         &'a self,
         takeover: &'a Takeover,
         history: &mut History,
-    ) -> Result<Vec<Attempt<'a>>, Refusal> {
-        let mut attempts: Vec<Attempt> = Vec::new();
+    ) -> Result<Vec<StoreTakeover<'a>>, Refusal> {
+        let mut attempts: Vec<StoreTakeover> = Vec::new();
         loop {
             let mut roles = self.roles(history);
             roles.retain(|url, _| attempts.iter().all(|attempt| attempt.url != *url));
@@ -132,7 +132,7 @@ impl Stores {
                 return Ok(attempts);
             }
             let mut more: Vec<_> =
-                roles.into_iter().map(|(url, role)| Attempt::new(self, takeover, url, role)).collect();
+                roles.into_iter().map(|(url, role)| StoreTakeover::new(self, takeover, url, role)).collect();
             run_all(&mut more, Step::Read, history).await?;
             for attempt in more {
                 learn(history, &attempt.chain);
@@ -163,7 +163,7 @@ fn later_than(source: &SourceRow, progress: &[GroupProgress]) -> Option<String> 
 }
 
 /// The refusal names the first failure, and each other store that `--accept-data-loss` would then waive.
-async fn run_all(attempts: &mut [Attempt<'_>], step: Step, history: &History) -> Result<(), Refusal> {
+async fn run_all(attempts: &mut [StoreTakeover<'_>], step: Step, history: &History) -> Result<(), Refusal> {
     let results = join_all(attempts.iter_mut().map(|attempt| attempt.run(step, history))).await;
     let mut failures = attempts.iter().zip(results).filter_map(|(attempt, result)| Some((attempt, result.err()?)));
     let Some((_, mut why)) = failures.next() else { return Ok(()) };
@@ -174,8 +174,8 @@ async fn run_all(attempts: &mut [Attempt<'_>], step: Step, history: &History) ->
     Err(Refusal::new(Code::Conflict, format!("The cluster stays held, because it cannot take over {why}.")))
 }
 
-impl<'a> Attempt<'a> {
-    fn new(stores: &'a Stores, takeover: &'a Takeover, url: String, role: Role) -> Self {
+impl<'a> StoreTakeover<'a> {
+    fn new(stores: &'a Stores, takeover: &'a Takeover, url: String, role: StoreRole) -> Self {
         let chain = stores.known_chain(&url, role);
         Self {
             stores,
@@ -241,7 +241,7 @@ impl<'a> Attempt<'a> {
     }
 
     fn accepts_data_loss(&self) -> bool {
-        self.takeover.consent == Consent::DataLoss
+        self.takeover.consent == TakeoverConsent::DataLoss
     }
 
     /// Whether it still needs the takeover link.
@@ -269,7 +269,7 @@ impl<'a> Attempt<'a> {
         self.accepts_data_loss() && (has_stopped_release || is_gone)
     }
 
-    /// After a failure: whether the next release with [`Consent::DataLoss`] would go on without this store.
+    /// After a failure: whether the next release with [`TakeoverConsent::DataLoss`] would go on without this store.
     fn needs_waiver(&self) -> bool {
         let findings = self.stores.findings();
         self.is_waived || findings.failed_in_release.get(&self.url) == Some(&findings.releases)
@@ -336,7 +336,9 @@ impl<'a> Attempt<'a> {
 
     /// Returns whether the backup that the restore has read is gone. That shows an emptied store of a release without marks.
     async fn compare_source(&self, store: &Store) -> anyhow::Result<bool> {
-        let Some(source) = self.takeover.source.as_ref().filter(|_| self.role != Role::Files) else { return Ok(false) };
+        let Some(source) = self.takeover.source.as_ref().filter(|_| self.role != StoreRole::Files) else {
+            return Ok(false);
+        };
         let mut progress = self.stores.backup_of(&source.cluster, store).progress_with_any_key().await?;
         let is_source = self.source().is_some();
         // The old cluster can have moved to this store. Or the source is its replica, and lacks only idle time.
@@ -350,7 +352,7 @@ impl<'a> Attempt<'a> {
     /// Fails if a cluster without a successor answers at its address. Returns the objection if the address is silent.
     async fn ask_old_nodes(&self, store: &Store, replaced: &[String]) -> anyhow::Result<Option<Objection>> {
         let mut addresses = BTreeSet::new();
-        for cluster in replaced.iter().filter(|_| self.role != Role::Files) {
+        for cluster in replaced.iter().filter(|_| self.role != StoreRole::Files) {
             if self.chain.successors_of(cluster).next().is_none() {
                 let of_nodes = self.stores.backup_of(cluster, store).addresses().await?;
                 addresses.extend(of_nodes.into_iter().map(|address| (cluster.clone(), address)));
@@ -360,11 +362,11 @@ impl<'a> Attempt<'a> {
         let mut silence = None;
         let mut is_named = self.accepts_data_loss();
         for ((cluster, address), presence) in addresses.into_iter().zip(join_all(asked).await) {
-            is_named |= self.takeover.consent == Consent::Replaces(cluster.clone());
+            is_named |= self.takeover.consent == TakeoverConsent::Replaces(cluster.clone());
             match presence {
-                Presence::Cluster(id) if id == cluster => bail!(Objection::Runs(cluster)),
-                Presence::Cluster(_) | Presence::Nobody => {}
-                Presence::Unknown(error) => silence = Some(Objection::Silent { cluster, address, error }),
+                ProbeResult::Cluster(id) if id == cluster => bail!(Objection::Runs(cluster)),
+                ProbeResult::Cluster(_) | ProbeResult::Nobody => {}
+                ProbeResult::Unknown(error) => silence = Some(Objection::Silent { cluster, address, error }),
             }
         }
         Ok(silence.filter(|_| !is_named))
@@ -397,7 +399,7 @@ impl<'a> Attempt<'a> {
             }
             if is_new { create_first(&*store, &own).await } else { Ok(()) }
         };
-        if self.role == Role::Files {
+        if self.role == StoreRole::Files {
             return first.await;
         }
         let (first, mark) = join(first, self.chain.ensure_mark(&*store)).await;
@@ -408,7 +410,7 @@ impl<'a> Attempt<'a> {
     fn changes(&self, history: &History) -> Vec<StoreChange> {
         let url = || self.url.clone();
         let is_used =
-            self.store.is_some() && !history.is_waived(&self.url) && (self.role == Role::Own || !self.is_waived);
+            self.store.is_some() && !history.is_waived(&self.url) && (self.role == StoreRole::Own || !self.is_waived);
         let mark = self.chain.mark.clone().filter(|_| is_used);
         let waiver = self.is_waived.then(|| StoreChange::Waive { url: url() });
         waiver.into_iter().chain(mark.map(|mark| StoreChange::Use { url: url(), mark })).collect()

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::Stores;
 use crate::announce::{CallStores as _, objects};
-use crate::standing::Standing;
+use crate::standing::ServiceState;
 
 const CONCURRENT_COPIES: usize = 32;
 /// The time after which one request starts no more copies.
@@ -52,7 +52,7 @@ impl Stores {
         if !history.needed().any(|url| url == from) {
             return Err(refusal(&format!("the cluster does not need {from}; see quorate backup status")));
         }
-        if let Some(blocker) = Standing::read(&*self.groups).map_err(|why| refusal(&why))?.blockers().next() {
+        if let Some(blocker) = ServiceState::read(&*self.groups).map_err(|why| refusal(&why))?.blockers().next() {
             return Err(refusal(&blocker.to_string()));
         }
         if history.is_waived(&to) {

@@ -28,7 +28,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::value::RawValue;
 
-use super::seal::{Seal, SealError};
+use super::seal::{BackupCipher, SealError};
 
 pub use chain::IntactFiles;
 
@@ -112,7 +112,7 @@ enum Keys {
 #[derive(Clone)]
 pub struct Storage {
     store: Arc<dyn ObjectStore>,
-    seal: Arc<Seal>,
+    seal: Arc<BackupCipher>,
     cluster: String,
     /// The store's URL, set by [`Self::with_url`].
     url: Option<String>,
@@ -152,7 +152,7 @@ pub async fn clusters(store: &dyn ObjectStore) -> Result<Vec<String>, StorageErr
 }
 
 impl Storage {
-    pub fn new(store: Arc<dyn ObjectStore>, seal: Arc<Seal>, cluster: String) -> Self {
+    pub fn new(store: Arc<dyn ObjectStore>, seal: Arc<BackupCipher>, cluster: String) -> Self {
         Self { store, seal, cluster, url: None, opener: None }
     }
 

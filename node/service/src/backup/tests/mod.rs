@@ -25,7 +25,7 @@ use quorate_statemachine::digest;
 use quorate_testing::Folder;
 
 use super::restore::{GroupReport, Report, RestoreError, RestoreOptions};
-use super::{Backup, BackupMonitor, BackupOptions, Seal, Storage};
+use super::{Backup, BackupCipher, BackupMonitor, BackupOptions, Storage};
 
 const SHARD: GroupId = GroupId::Shard(0);
 const DAY: Span = Span(24 * 3_600_000);
@@ -80,7 +80,7 @@ impl TestNode {
         let url = format!("file://{}/mount/backup", folder.path().display());
         let options = BackupOptions {
             url,
-            seal: Arc::new(Seal::new(None)),
+            seal: Arc::new(BackupCipher::new(None)),
             interval,
             base_every: day,
             keep: 10 * day,
@@ -115,7 +115,7 @@ impl TestNode {
     fn storage(&self) -> Storage {
         let store =
             quorate_adapters::object_storage::open(&format!("file://{}/mount/backup", self.folder.path().display()));
-        Storage::new(store.unwrap(), Arc::new(Seal::new(None)), CLUSTER.to_owned())
+        Storage::new(store.unwrap(), Arc::new(BackupCipher::new(None)), CLUSTER.to_owned())
     }
 
     async fn write(&self, indexes: std::ops::Range<u32>) {

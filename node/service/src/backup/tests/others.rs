@@ -93,7 +93,7 @@ async fn objects_for_folders_are_ignored() {
             .unwrap(),
     );
     store.put(&format!("{CLUSTER}/notes.txt").into(), "of an operator".into()).await.unwrap();
-    let storage = Storage::new(Arc::new(store), Arc::new(Seal::new(None)), CLUSTER.to_owned());
+    let storage = Storage::new(Arc::new(store), Arc::new(BackupCipher::new(None)), CLUSTER.to_owned());
     let index = storage.progress().await.unwrap().iter().find(|group| group.group == "shard-0").unwrap().index;
     let mut intact = super::super::storage::IntactFiles::default();
     assert_eq!(storage.find_break(SHARD, index, &mut intact).await.unwrap(), None);

@@ -1,6 +1,6 @@
 //! What approving does, or what a question is about, in a message (ACTIONS). A message has all arguments or none, since a part could mislead.
 
-use quorate_env::delivery::{Allows, Item};
+use quorate_env::delivery::{ApprovalEffects, Item};
 use quorate_model::view::allowed::Allowed;
 use quorate_model::view::shown::AnyFormat;
 use quorate_model::view::{self, Actions};
@@ -53,11 +53,11 @@ pub(super) fn add_to(
     let summary = format!("{start} The page has each argument.");
     let text = allowed.to_text() + stored.get(Actions::LIMITS).map_or("", |_| HAS_LIMITS);
     if !is_secret && allowed.too_large.is_none() && text.len() <= TEXT_BYTES_MAX {
-        return Ok(Item { allows: Some(Allows { summary, text }), ..item });
+        return Ok(Item { allows: Some(ApprovalEffects { summary, text }), ..item });
     }
     let why =
         if is_secret { "This message does not show them." } else { "The arguments do not fit into this message." };
-    let allows = Some(Allows { summary, text: format!("{start}\n{why}") });
+    let allows = Some(ApprovalEffects { summary, text: format!("{start}\n{why}") });
     let ask = "Read them on the page before you decide.".to_owned();
     Ok(Item { allows, ask, facts: Vec::new(), notes: Vec::new(), ..item })
 }

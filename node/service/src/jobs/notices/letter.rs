@@ -13,7 +13,7 @@ use quorate_model::bindings::holds_calls;
 use quorate_model::sentence::{after, quantity, subject_name};
 use quorate_model::view::instruction::{Values, plain, quoted};
 use quorate_model::view::shown::{self, AnyFormat, one_line as cut};
-use quorate_model::view::shown::{Named, Titled};
+use quorate_model::view::shown::{FormatWithNames, FormatWithTitles};
 use quorate_model::view::{self, NoticeDetails, RunData, RunView, WorkItem, held_call};
 use quorate_proto::shard::Notification;
 use quorate_proto::titles::Titles;
@@ -160,7 +160,7 @@ fn item(
     let waits_for = person.as_deref().or(item.and_then(WorkItem::assignee));
     let asked = &definition.process.steps[step];
     let titles = names.titles(process);
-    let time = Titled(&|at: Timestamp| moment(at, zone), &titles);
+    let time = FormatWithTitles(&|at: Timestamp| moment(at, zone), &titles);
     let verb = verb(asked, item.is_some(), is_escalated);
     let data = shown::with_choices(&definition.process, view.data.json.clone());
     let text = Values { data: &data, time: &time }.plain(asked.text().unwrap_or(&asked.id));
@@ -188,7 +188,7 @@ fn item(
     let Some(id) = id.filter(|_| is_escalated || matches!(asked.kind, StepKind::Approve { .. })) else {
         return Ok(Some(written));
     };
-    allowed::add_to(written, state, definitions, (org, id), &Named(&time, &|id| names.of(id))).map(Some)
+    allowed::add_to(written, state, definitions, (org, id), &FormatWithNames(&time, &|id| names.of(id))).map(Some)
 }
 
 fn verb(step: &Step, is_for_person: bool, is_escalated: bool) -> &'static str {

@@ -35,8 +35,8 @@ use quorate_statemachine::shard::{Definitions, read};
 use tokio::time::Instant;
 
 use crate::organization::Organization;
-use crate::runner::{Job, Next, Scope};
-use crate::standing::{CHAT, MAIL, Standing};
+use crate::runner::{Job, JobScope, NextRound};
+use crate::standing::{CHAT, MAIL, ServiceState};
 
 pub use metrics::{NoticeMetrics, unsent_since};
 pub use plan::QUIET_TIME;
@@ -94,17 +94,17 @@ pub struct Notices<'a> {
 
 impl Job for Notices<'_> {
     const NAME: &'static str = "notices";
-    const SCOPE: Scope = Scope::LedShards;
+    const SCOPE: JobScope = JobScope::LedShards;
     const WAITS_FOR_RELEASE: bool = true;
     const INTERVAL: Duration = POLL_INTERVAL;
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         let result = self.poll().await;
         if result.is_err() {
             // The outcome of the last command is unknown, so read all rows again.
             *self = Self::new(self.groups, self.shard, self.context, self.definitions);
         }
-        result.map(|()| Next::Later)
+        result.map(|()| NextRound::Later)
     }
 }
 
@@ -182,7 +182,7 @@ impl<'a> Notices<'a> {
             by_address.entry((org, groups, people, kind)).or_default().push(*sequence);
         }
         let mut audiences = Vec::new();
-        let standing = Standing::read(self.groups)?;
+        let standing = ServiceState::read(self.groups)?;
         for ((org, groups, people, kind), notices) in by_address {
             let is_new = matches!(kind.as_str(), "work_opened" | "work_reassigned" | "run_ended");
             // The operators get work that reaches nobody, but not what only concerns a requester.

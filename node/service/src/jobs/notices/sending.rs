@@ -11,7 +11,7 @@ use quorate_proto::shard::{LastMessage, NoticeReceiver};
 use quorate_proto::{Caller, CallerKind};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::data::hex;
-use quorate_statemachine::shard::people::four_eyes::Excluded;
+use quorate_statemachine::shard::people::four_eyes::ExcludedPeople;
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, timeout};
 
@@ -28,10 +28,10 @@ pub(super) const CONCURRENT_MAX: usize = MAIL_CONNECTIONS_MAX;
 /// An address that the mail server refuses is given up after this time. It may be a mistake in the settings.
 const GIVE_UP_AFTER: Span = Span(3_600_000);
 
-pub(super) type Outcome = Result<Sent, DeliveryError>;
+pub(super) type Outcome = Result<SendResult, DeliveryError>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Sent {
+pub(super) enum SendResult {
     Accepted,
     /// The message was not sent, because all its work was done meanwhile.
     Needless,
@@ -102,7 +102,7 @@ impl Notices<'_> {
         let identity = person.map(|(id, _)| id.clone()).or_else(|| names.id_of(&receiver.address));
         let excludes = |item| {
             let own = identity.as_deref().into_iter().chain([receiver.address.as_str()]);
-            Excluded::of_item(state, self.definitions, item).is_ok_and(|excluded| excluded.reason(own).is_some())
+            ExcludedPeople::of_item(state, self.definitions, item).is_ok_and(|excluded| excluded.reason(own).is_some())
         };
         // Nobody is asked for an approval that excludes them.
         notices.retain(|notice| updates::is_update(notice) || !updates::work_item(notice).is_some_and(excludes));
@@ -125,9 +125,9 @@ impl Notices<'_> {
         let attempt = tokio::spawn(async move {
             let outcome = match letter {
                 Ok(Some(letter)) => {
-                    delivery.send(&receiver.address, &id, &letter, &public_url).await.map(|()| Sent::Accepted)
+                    delivery.send(&receiver.address, &id, &letter, &public_url).await.map(|()| SendResult::Accepted)
                 }
-                Ok(None) => Ok(Sent::Needless),
+                Ok(None) => Ok(SendResult::Needless),
                 Err(error) => Err(DeliveryError::Failed(error.0)),
             };
             (receiver, message, outcome)
@@ -156,7 +156,7 @@ impl Notices<'_> {
         let (metrics, is_mail) = (&self.context.metrics, !is_channel(&receiver.address));
         let is_done = match outcome.map_err(DeliveryError::for_log) {
             Ok(sent) => {
-                if sent == Sent::Accepted {
+                if sent == SendResult::Accepted {
                     metrics.sent.inc();
                 }
                 true

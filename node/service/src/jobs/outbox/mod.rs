@@ -18,8 +18,8 @@ pub use metrics::OutboxMetrics;
 pub use quorate_env::delivery::WebhookError;
 
 use super::sender::{PAUSE, POLL_INTERVAL, Queue, READ_ROWS_MAX, Sender};
-use crate::runner::{Job, Next, Scope};
-use crate::standing::{NOTIFICATIONS, Standing};
+use crate::runner::{Job, JobScope, NextRound};
+use crate::standing::{NOTIFICATIONS, ServiceState};
 
 /// Maximum number of waiting notifications in a shard. The oldest are then only written to the log: runs also show their overdue steps.
 const ROWS_MAX: usize = 10_000;
@@ -39,12 +39,12 @@ impl<'a> Outbox<'a> {
 
 impl Job for Outbox<'_> {
     const NAME: &'static str = "outbox";
-    const SCOPE: Scope = Scope::LedShards;
+    const SCOPE: JobScope = JobScope::LedShards;
     const WAITS_FOR_RELEASE: bool = true;
     const INTERVAL: Duration = POLL_INTERVAL;
 
-    async fn round(&mut self) -> Result<Next, String> {
-        self.0.poll().await.map(Next::now_if)
+    async fn round(&mut self) -> Result<NextRound, String> {
+        self.0.poll().await.map(NextRound::now_if)
     }
 }
 
@@ -76,7 +76,7 @@ impl Queue for Notifications<'_> {
     }
 
     async fn post(&self, _: u64, (id, notification): &Self::Message) -> Result<(), WebhookError> {
-        if !Standing::read(self.groups).map_err(WebhookError::NoResponse)?.may_send(NOTIFICATIONS) {
+        if !ServiceState::read(self.groups).map_err(WebhookError::NoResponse)?.may_send(NOTIFICATIONS) {
             tracing::info!(id, kind = notification.kind, "this cluster is a copy, so a notification is only logged");
             return Ok(());
         }

@@ -10,7 +10,7 @@ use quorate_statemachine::store::{Fatal, Read};
 /// The number of a single node. The catalog does not list it.
 const SINGLE_NODE: u64 = 1;
 
-pub struct Agreement {
+pub struct RetentionAgreement {
     /// The retention rules in force.
     pub rules: Rules,
     /// The nodes that have the same rules.
@@ -19,7 +19,7 @@ pub struct Agreement {
     unknown_names: BTreeSet<String>,
 }
 
-impl Agreement {
+impl RetentionAgreement {
     pub fn read(catalog: &dyn Read) -> Result<Self, Fatal> {
         let members = read::nodes(catalog)?.into_iter().filter(|(_, row)| !row.removed);
         let mut nodes: Vec<u64> = members.map(|(node, _)| node).collect();

@@ -30,16 +30,16 @@ use quorate_statemachine::store::Fatal;
 
 use super::settings::ARCHIVE;
 use crate::api::Api;
-use crate::runner::{Job, Next, Scope};
-use crate::standing::Standing;
+use crate::runner::{Job, JobScope, NextRound};
+use crate::standing::ServiceState;
 
-pub use agreement::Agreement;
+pub use agreement::RetentionAgreement;
 pub use files::FileCursors;
 pub use metrics::RetentionMetrics;
 pub use pause::{explain, may_delete, problems, public_problems};
 pub use quorate_proto::retention::{OrganizationRules, Rules};
 pub use rules::{rules_of, validate};
-pub use watch::Watch;
+pub use watch::RetentionWatch;
 
 /// How many runs are deleted together.
 const RUNS_MAX: usize = 100;
@@ -62,7 +62,7 @@ pub struct Retention {
 
 /// What deleted runs have left in other shards.
 #[derive(Default)]
-struct Traces {
+struct DeletedRunLeftovers {
     requests: Vec<ReservedRequest>,
     files: BTreeSet<FileId>,
 }
@@ -77,7 +77,7 @@ pub struct Deletion<'a> {
 // Before that level, nodes do not know each other's rules, and a shard does not remember deleted files.
 impl Job for Deletion<'_> {
     const NAME: &'static str = "retention";
-    const SCOPE: Scope = Scope::LedShards;
+    const SCOPE: JobScope = JobScope::LedShards;
     const LEVEL: u32 = FeatureLevels::AGREED_RETENTION;
     const INTERVAL: Duration = Duration::from_secs(10);
 
@@ -85,12 +85,12 @@ impl Job for Deletion<'_> {
         crate::runner::LONG_ROUND_LIMIT
     }
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         let shard = self.shard;
         let runs = self.retention.clean(shard).await;
         let files = self.retention.clean_files(shard, &mut self.cursors).await;
         // A store of uploads that is down must not slow the deletion of runs.
-        if runs? { Ok(Next::Now) } else { files.map(|()| Next::Later) }
+        if runs? { Ok(NextRound::Now) } else { files.map(|()| NextRound::Later) }
     }
 }
 
@@ -157,12 +157,12 @@ impl Retention {
         if !is_reported || !pause::allows(&catalog::deletion(&state).map_err(text)?, self.api.clock(), at) {
             return Ok(None);
         }
-        Ok(Some(Agreement::read(&state).map_err(text)?.rules))
+        Ok(Some(RetentionAgreement::read(&state).map_err(text)?.rules))
     }
 
     /// Returns the runs whose records are in the archive.
     async fn store_records(&self, org: &str, process: &str, runs: &[RunId]) -> Vec<RunId> {
-        let Ok(standing) = Standing::read(&**self.api.groups()) else { return Vec::new() };
+        let Ok(standing) = ServiceState::read(&**self.api.groups()) else { return Vec::new() };
         // The archive of a copy is that of its original.
         let Some(archive) = self.archive.as_ref().filter(|_| standing.copy.is_none()) else { return runs.to_vec() };
         let (mut stored, mut last_error) = (Vec::new(), None);
@@ -247,8 +247,8 @@ impl Retention {
     }
 }
 
-fn traces(state: &GroupState, deleted: &[(RunId, DeletedRun)]) -> Result<Traces, Fatal> {
-    let mut all = Traces::default();
+fn traces(state: &GroupState, deleted: &[(RunId, DeletedRun)]) -> Result<DeletedRunLeftovers, Fatal> {
+    let mut all = DeletedRunLeftovers::default();
     for (run, rest) in deleted {
         for revision in 1..=rest.rows {
             let (request, files) = rows::traces(state, *run, &rest.org, revision)?;

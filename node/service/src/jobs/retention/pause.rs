@@ -11,7 +11,7 @@ use quorate_statemachine::catalog::read::{self, DeletionRow};
 use quorate_statemachine::catalog::rows::Pause;
 use quorate_statemachine::store::{Fatal, Read};
 
-use super::Agreement;
+use super::RetentionAgreement;
 use super::watch::{CONFIRM_INTERVAL, clocks_ahead};
 
 /// How far ahead of the confirmed time a deletion may be. So a clock jump deletes nothing, even before it is noticed.
@@ -75,7 +75,7 @@ fn find_problems(
         return Vec::new();
     }
     let of_catalog = |catalog| -> Result<Vec<String>, Fatal> {
-        Ok(explain(&catalog)?.into_iter().chain(Agreement::read(&catalog)?.problems()).collect())
+        Ok(explain(&catalog)?.into_iter().chain(RetentionAgreement::read(&catalog)?.problems()).collect())
     };
     // A replica that cannot be read is another problem.
     let mut problems =

@@ -16,7 +16,7 @@ use quorate_statemachine::catalog::held::is_held;
 use quorate_statemachine::catalog::read::{self, DeletionRow};
 
 use super::{RetentionMetrics, text};
-use crate::runner::{Job, Next, Scope};
+use crate::runner::{Job, JobScope, NextRound};
 
 const MINUTE_MS: u64 = 60_000;
 /// How often the leader of the catalog confirms the time.
@@ -29,24 +29,24 @@ const DOWNTIME_MAX: Span = Span(23 * 60 * MINUTE_MS);
 const AHEAD_MAX: Span = Span(MINUTE_MS);
 
 /// Runs on each node.
-pub struct Watch {
+pub struct RetentionWatch {
     groups: Arc<RaftGroups>,
     clock: Arc<Clock>,
     rules: Rules,
     metrics: RetentionMetrics,
-    anchor: Option<Anchor>,
+    anchor: Option<ConfirmedTimeAnchor>,
 }
 
 /// The moment at which this node first saw a confirmed time.
 #[derive(Clone, Copy)]
-struct Anchor {
+struct ConfirmedTimeAnchor {
     confirmed: Option<Timestamp>,
     /// The time of day, as far as it was plausible.
     at: Timestamp,
     uptime_ms: i64,
 }
 
-impl Anchor {
+impl ConfirmedTimeAnchor {
     fn new(confirmed: Option<Timestamp>, now: Timestamp, uptime_ms: i64) -> Self {
         let at = confirmed.map_or(now, |confirmed| now.max(confirmed).min(confirmed.plus(DOWNTIME_MAX)));
         Self { confirmed, at, uptime_ms }
@@ -66,17 +66,17 @@ impl Anchor {
     }
 }
 
-impl Job for Watch {
+impl Job for RetentionWatch {
     const NAME: &'static str = "clocks";
-    const SCOPE: Scope = Scope::Node;
+    const SCOPE: JobScope = JobScope::Node;
     const INTERVAL: Duration = Duration::from_secs(1);
 
-    async fn round(&mut self) -> Result<Next, String> {
-        self.step().await.map(|()| Next::Later)
+    async fn round(&mut self) -> Result<NextRound, String> {
+        self.step().await.map(|()| NextRound::Later)
     }
 }
 
-impl Watch {
+impl RetentionWatch {
     pub fn new(groups: Arc<RaftGroups>, clock: Arc<Clock>, rules: Rules, metrics: RetentionMetrics) -> Self {
         Self { groups, clock, rules, metrics, anchor: None }
     }
@@ -91,7 +91,8 @@ impl Watch {
         self.metrics.paused.set(row.pause.is_some().into());
         let (now, uptime_ms) = (self.clock.now(), self.clock.uptime_ms());
         let known = self.anchor.filter(|anchor| anchor.confirmed == row.confirmed);
-        let anchor = *self.anchor.insert(known.unwrap_or_else(|| Anchor::new(row.confirmed, now, uptime_ms)));
+        let anchor =
+            *self.anchor.insert(known.unwrap_or_else(|| ConfirmedTimeAnchor::new(row.confirmed, now, uptime_ms)));
         if self.groups.feature_level() < FeatureLevels::AGREED_RETENTION || self.groups.is_refused() {
             return Ok(());
         }
@@ -162,7 +163,7 @@ mod tests {
             ("started more than a day later", DAY + 1, 0, DAY + 1, Some(true)),
             ("started a year earlier", -365 * DAY, 0, -365 * DAY, Some(true)),
         ] {
-            let check = Anchor::new(Some(at(0)), at(start), 0).check(at(now), uptime * 60_000);
+            let check = ConfirmedTimeAnchor::new(Some(at(0)), at(start), 0).check(at(now), uptime * 60_000);
             let found = check.map(|check| matches!(check, CatalogCommand::CheckClock { jumped_from: Some(_), .. }));
             assert_eq!(found, has_jumped, "{what}");
         }

@@ -19,10 +19,10 @@ use tokio::time::{Instant, sleep};
 
 pub use metrics::ScheduleMetrics;
 pub(crate) use start::{bound_schedule, shard_of, start_due};
-pub(crate) use timetable::Planned;
+pub(crate) use timetable::PlannedSchedule;
 
 use crate::api::Api;
-use crate::runner::{Job, Next, Scope};
+use crate::runner::{Job, JobScope, NextRound};
 use timetable::Timetable;
 
 const RETRY_DELAY: Duration = Duration::from_secs(5);
@@ -47,17 +47,17 @@ impl<'a> Schedules<'a> {
 
 impl Job for Schedules<'_> {
     const NAME: &'static str = "schedules";
-    const SCOPE: Scope = Scope::LedCatalog;
+    const SCOPE: JobScope = JobScope::LedCatalog;
     const WAITS_FOR_RELEASE: bool = true;
     const INTERVAL: Duration = Duration::from_secs(1);
 
-    async fn round(&mut self) -> Result<Next, String> {
+    async fn round(&mut self) -> Result<NextRound, String> {
         let Self { api, metrics, timetable, tasks, permits } = self;
         timetable.refresh(&api.groups().local_state(GroupId::Catalog).map_err(|e| e.0)?).map_err(|e| e.0)?;
         let now = api.clock().now();
         metrics.set_states(timetable.all().map(|planned| planned.state(now)));
         tasks.retain(|_, task| !task.is_finished());
-        for Planned { row, .. } in timetable.all().filter(|planned| planned.is_due(now)) {
+        for PlannedSchedule { row, .. } in timetable.all().filter(|planned| planned.is_due(now)) {
             tasks.entry(row.id.clone()).or_insert_with(|| {
                 let queue = permits.entry((row.id.org.clone(), shard_of(api, row)));
                 let queue = Arc::clone(queue.or_insert_with(|| Arc::new(Semaphore::new(STARTS_MAX))));
@@ -65,7 +65,7 @@ impl Job for Schedules<'_> {
                 AbortOnDropHandle::new(tokio::spawn(task))
             });
         }
-        Ok(Next::Later)
+        Ok(NextRound::Later)
     }
 
     async fn wait(&mut self, retry_in: Option<Duration>) {

@@ -26,12 +26,12 @@ impl State {
     }
 }
 
-pub(crate) struct Planned {
+pub(crate) struct PlannedSchedule {
     pub(crate) row: ScheduleRow,
     next: Option<Timestamp>,
 }
 
-impl Planned {
+impl PlannedSchedule {
     pub(crate) fn new(row: ScheduleRow) -> Self {
         // A zone that only another release knows counts as due, so that the log and the alert report it.
         let next = check(&row.cron, &row.zone).map_or(Some(row.cursor), |times| times.next(row.cursor));
@@ -58,7 +58,7 @@ impl Planned {
 #[derive(Default)]
 pub(super) struct Timetable {
     revision: u64,
-    schedules: Vec<Planned>,
+    schedules: Vec<PlannedSchedule>,
 }
 
 impl Timetable {
@@ -68,15 +68,15 @@ impl Timetable {
         if revision != self.revision {
             let known: BTreeMap<_, _> = self.all().map(|planned| (planned.row.revision, planned.next)).collect();
             let plan = |row: ScheduleRow| match known.get(&row.revision) {
-                Some(next) => Planned { row, next: *next },
-                None => Planned::new(row),
+                Some(next) => PlannedSchedule { row, next: *next },
+                None => PlannedSchedule::new(row),
             };
             *self = Self { revision, schedules: schedules::all(catalog)?.into_iter().map(plan).collect() };
         }
         Ok(())
     }
 
-    pub(super) fn all(&self) -> impl Iterator<Item = &Planned> {
+    pub(super) fn all(&self) -> impl Iterator<Item = &PlannedSchedule> {
         self.schedules.iter()
     }
 }

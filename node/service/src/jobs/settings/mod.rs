@@ -22,8 +22,8 @@ use quorate_raft::raft::RaftGroups;
 use quorate_statemachine::catalog::read;
 use quorate_statemachine::store::Fatal;
 
-use crate::runner::{Job, Next, Scope};
-use crate::standing::Standing;
+use crate::runner::{Job, JobScope, NextRound};
+use crate::standing::ServiceState;
 
 pub const BACKUP: &str = "backup.url";
 pub const ARCHIVE: &str = "retention.archive";
@@ -63,11 +63,11 @@ pub struct CompareSettings<'a>(pub &'a SettingsWatch);
 
 impl Job for CompareSettings<'_> {
     const NAME: &'static str = "settings";
-    const SCOPE: Scope = Scope::Node;
+    const SCOPE: JobScope = JobScope::Node;
     const INTERVAL: Duration = Duration::from_secs(1);
 
-    async fn round(&mut self) -> Result<Next, String> {
-        self.0.compare().await.map(|()| Next::Later)
+    async fn round(&mut self) -> Result<NextRound, String> {
+        self.0.compare().await.map(|()| NextRound::Later)
     }
 }
 
@@ -76,11 +76,11 @@ pub struct IdentifyStores<'a>(pub &'a SettingsWatch);
 
 impl Job for IdentifyStores<'_> {
     const NAME: &'static str = "stores";
-    const SCOPE: Scope = Scope::Node;
+    const SCOPE: JobScope = JobScope::Node;
     const INTERVAL: Duration = Duration::from_secs(5);
 
-    async fn round(&mut self) -> Result<Next, String> {
-        self.0.identify_stores().await.map(|()| Next::Later)
+    async fn round(&mut self) -> Result<NextRound, String> {
+        self.0.identify_stores().await.map(|()| NextRound::Later)
     }
 
     async fn wait(&mut self, _: Option<Duration>) {
@@ -152,7 +152,7 @@ impl SettingsWatch {
 
     /// A store that is down keeps its id.
     async fn identify_stores(&self) -> Result<(), String> {
-        let may_write = Standing::read(&*self.groups)?.copy.is_none();
+        let may_write = ServiceState::read(&*self.groups)?.copy.is_none();
         let mut result = Ok(());
         let mut stores = self.state().stores.clone().unwrap_or_default();
         for (name, url) in self.own.get().stores.clone() {

@@ -181,7 +181,7 @@ async fn a_refused_deputy_or_reassignment_keeps_its_answers() {
         let page = browser.send(Person, "/deputies", Some(&form)).await;
         assert_eq!(page.status, StatusCode::UNPROCESSABLE_ENTITY, "{form}");
         assert_in_order(&page.text, &["You have no deputy.", issue]);
-        let kept: crate::form::Posted = browser::controls(&page.text).into_iter().collect();
+        let kept: crate::form::FormData = browser::controls(&page.text).into_iter().collect();
         assert_eq!(
             ["to", "to_group", "first", "last"].map(|name| kept.one(name).unwrap()),
             [to, group, first, "2027-02-03"]

@@ -34,7 +34,7 @@ async fn the_official_suite_passes() {
 }
 
 /// The public routes with fixtures. The suite sends no token, so each request gets one here.
-fn fixture_router(parts: Public, issuer: &DevIssuer) -> Router {
+fn fixture_router(parts: PublicListenerParts, issuer: &DevIssuer) -> Router {
     let token = token(issuer, "demo", DevIdentity::Agent("a1".to_owned()));
     let token = HeaderValue::from_str(&format!("Bearer {token}")).unwrap();
     let authorize = move |mut request: Request, next: Next| {

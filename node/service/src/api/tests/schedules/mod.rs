@@ -21,7 +21,7 @@ use quorate_statemachine::store::MemoryStore;
 use super::retention::rows;
 use super::server::{TestGroups, TestServer, simple, wait};
 use crate::api::{Api, Settings};
-use crate::jobs::schedules::{Planned, ScheduleMetrics, start_due};
+use crate::jobs::schedules::{PlannedSchedule, ScheduleMetrics, start_due};
 
 fn id() -> ScheduleId {
     ScheduleId { org: "demo".to_owned(), process: "report".to_owned(), name: "hourly".to_owned() }
@@ -79,7 +79,7 @@ fn history(server: &TestServer) -> Vec<ScheduleEvent> {
 
 fn state(server: &TestServer) -> &'static str {
     let row = schedules::get(&server.groups.store(GroupId::Catalog), &id()).unwrap().unwrap();
-    Planned::new(row).state(server.clock.now()).name()
+    PlannedSchedule::new(row).state(server.clock.now()).name()
 }
 
 fn runs(server: &TestServer) -> Vec<RunId> {

@@ -29,7 +29,7 @@ async fn a_slow_store_stops_no_start_no_release_and_no_call() {
         drop(old);
         let new = world.restore("b", OLD).await;
         new.set(OLD, Behaviour::Slow(ms));
-        new.release(Consent::None).await.unwrap();
+        new.release(TakeoverConsent::None).await.unwrap();
         let new = new.start().await;
         sleep(ROUND).await;
         assert_eq!([new.call("d4").await, new.call("a1").await], [Call::Made, Call::GoesToPerson], "{ms}");

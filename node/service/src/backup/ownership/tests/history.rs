@@ -22,8 +22,8 @@ async fn a_relative_that_has_acted_since_the_restore_stops_the_release() {
     drop(world.first().await);
     let late = world.restore("c", THIRD).await;
     assert_eq!(world.successor("b", NEW).await.call("b2").await, Call::Made);
-    assert_refused(late.release(Consent::None).await, "cluster b has run after the restore");
-    late.release(Consent::DataLoss).await.unwrap();
+    assert_refused(late.release(TakeoverConsent::None).await, "cluster b has run after the restore");
+    late.release(TakeoverConsent::DataLoss).await.unwrap();
     assert_eq!(late.start().await.call("b2").await, Call::GoesToPerson);
 }
 
@@ -122,8 +122,8 @@ async fn the_release_notices_a_store_that_was_emptied_after_the_restore() {
         drop(world.first().await);
         let new = world.restore("b", url).await;
         world.delete(OLD, "").await;
-        assert_refused(new.release(Consent::None).await, "it was emptied or exchanged");
-        new.release(Consent::DataLoss).await.unwrap();
+        assert_refused(new.release(TakeoverConsent::None).await, "it was emptied or exchanged");
+        new.release(TakeoverConsent::DataLoss).await.unwrap();
         assert_eq!(new.start().await.call("a1").await, Call::Made);
     }
 }
@@ -150,7 +150,8 @@ async fn a_store_that_was_left_counts_again_if_a_relative_has_used_it() {
     assert_eq!(world.successor("b", NEW).await.call("b2").await, Call::Made);
     let mut known = History::default();
     known.apply(&StoreChange::Move { url: NEW.to_owned() });
-    let family = Family::find(&world.backup(), &Search { history: known, ..Search::default() }).await;
+    let family =
+        RelatedBackups::find(&world.backup(), &BackupSearch { history: known, ..BackupSearch::default() }).await;
     let found = family.announcement(&Announcement { name: "b2".to_owned(), number: 0 }).await.unwrap();
     assert_eq!(found.unwrap().cluster.unwrap(), "b");
 }
@@ -162,8 +163,8 @@ async fn giving_up_later_writes_does_not_waive_a_store_that_fails_just_then() {
     let new = world.restore("b", NEW).await;
     new.stores.ask_at_start().await.unwrap();
     new.set(OLD, Behaviour::Throttled);
-    assert_refused(new.release(Consent::DataLoss).await, "can be made a second time");
-    new.release(Consent::DataLoss).await.unwrap();
+    assert_refused(new.release(TakeoverConsent::DataLoss).await, "can be made a second time");
+    new.release(TakeoverConsent::DataLoss).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -175,14 +176,14 @@ async fn a_refused_release_names_each_store_that_the_next_one_would_waive() {
     world.delete(OLD, "calls/").await;
     world.delete(NEW, "calls/").await;
     for url in [OLD, NEW] {
-        assert_refused(third.release(Consent::None).await, &format!("cannot take over {url}, which"));
+        assert_refused(third.release(TakeoverConsent::None).await, &format!("cannot take over {url}, which"));
     }
 }
 
 impl World {
     /// The stores that a restore of `a` would need.
     async fn needed_stores(&self) -> Vec<String> {
-        Family::find(&self.backup(), &Search::default()).await.history.needed().cloned().collect()
+        RelatedBackups::find(&self.backup(), &BackupSearch::default()).await.history.needed().cloned().collect()
     }
 }
 
@@ -244,13 +245,14 @@ async fn a_link_without_a_mark_leads_to_a_store_that_has_one() {
 async fn the_release_notices_later_writes_in_another_store() {
     let world = World::new();
     drop(world.first().await.start_at(Some(NEW)).await);
-    let elsewhere = Storage::new(Arc::new(world.buckets[NEW].clone()), Arc::new(Seal::new(None)), "a".to_owned());
+    let elsewhere =
+        Storage::new(Arc::new(world.buckets[NEW].clone()), Arc::new(BackupCipher::new(None)), "a".to_owned());
     let mut groups = world.backup().progress().await.unwrap();
     for (id, index, is_refused) in [("b", 2, true), ("c", 1, false)] {
         let new = world.restore(id, THIRD).await;
         groups[0] = GroupProgress { index, through: Timestamp(9), ..groups[0].clone() };
         elsewhere.write_progress(&NodeProgress { node: 1, groups: groups.clone(), address: None }).await.unwrap();
-        let released = new.release(Consent::None).await;
+        let released = new.release(TakeoverConsent::None).await;
         assert_eq!(released.is_err_and(|why| why.contains("cluster a has run after the restore")), is_refused);
     }
     assert_eq!(world.owner().await, "c");

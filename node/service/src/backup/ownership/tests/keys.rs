@@ -15,9 +15,9 @@ async fn a_store_without_an_owner_counts_as_emptied_only_if_its_backup_is_gone()
         world.back_up(1).await;
         let new = world.restore("b", NEW).await;
         world.delete(OLD, "").await;
-        assert_refused(new.release(Consent::None).await, "it was emptied or exchanged");
+        assert_refused(new.release(TakeoverConsent::None).await, "it was emptied or exchanged");
         world.back_up(1).await;
-        new.release(Consent::None).await.unwrap();
+        new.release(TakeoverConsent::None).await.unwrap();
     }
 }
 
@@ -30,7 +30,7 @@ async fn later_writes_of_the_old_cluster_stop_the_release() {
         assert_eq!(new.stores.later_backup(source).await, None);
         world.back_up(2).await;
         assert!(new.stores.later_backup(source).await.is_some());
-        assert_refused(new.release(Consent::None).await, "cluster a has run after the restore");
+        assert_refused(new.release(TakeoverConsent::None).await, "cluster a has run after the restore");
     }
 }
 
@@ -38,9 +38,9 @@ async fn later_writes_of_the_old_cluster_stop_the_release() {
 async fn an_old_cluster_that_answers_at_its_address_stops_the_release() {
     for world in worlds() {
         drop(world.first().await);
-        *world.presence.lock().unwrap() = Presence::Cluster("a".to_owned());
+        *world.presence.lock().unwrap() = ProbeResult::Cluster("a".to_owned());
         let new = world.restore("b", NEW).await;
-        assert_refused(new.release(Consent::None).await, "cluster a still writes there");
+        assert_refused(new.release(TakeoverConsent::None).await, "cluster a still writes there");
     }
 }
 

@@ -15,7 +15,7 @@ use object_store::ObjectStoreExt as _;
 use object_store::memory::InMemory;
 use quorate_env::clock::{Clock, system_time};
 use quorate_env::engine::memory::Memory;
-use quorate_env::other_cluster::Presence;
+use quorate_env::other_cluster::ProbeResult;
 use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::Command;
 use quorate_proto::catalog::CatalogCommand;
@@ -44,7 +44,7 @@ const ROUND: Duration = Duration::from_secs(7);
 struct World {
     buckets: BTreeMap<&'static str, InMemory>,
     /// What answers at the address of `a`.
-    presence: Arc<Mutex<Presence>>,
+    presence: Arc<Mutex<ProbeResult>>,
     /// The key of the backup of `a`, and that of all nodes.
     backup_key: Option<&'static str>,
     node_key: Option<&'static str>,
@@ -70,7 +70,7 @@ enum Call {
 impl World {
     fn new() -> Self {
         let buckets = [OLD, NEW, THIRD].map(|url| (url, InMemory::new())).into();
-        Self { buckets, presence: Arc::new(Mutex::new(Presence::Nobody)), backup_key: None, node_key: None }
+        Self { buckets, presence: Arc::new(Mutex::new(ProbeResult::Nobody)), backup_key: None, node_key: None }
     }
 
     fn opener(&self, behaviours: Behaviours) -> OpenStore {
@@ -86,7 +86,7 @@ impl World {
         let presence = Arc::clone(&self.presence);
         let ask: AskCluster = Arc::new(move |_| Box::pin(std::future::ready(presence.lock().unwrap().clone())));
         let urls = url.map(|url| (BACKUP.to_owned(), url.to_owned())).into_iter().collect();
-        let seal = Arc::new(Seal::new(self.node_key));
+        let seal = Arc::new(BackupCipher::new(self.node_key));
         Arc::new(Stores::new(groups, self.opener(behaviours), ask, urls, id.to_owned(), Some(seal)))
     }
 
@@ -104,7 +104,7 @@ impl World {
     }
 
     fn backup(&self) -> Storage {
-        let seal = Arc::new(Seal::new(self.backup_key));
+        let seal = Arc::new(BackupCipher::new(self.backup_key));
         let storage = Storage::new(Arc::new(self.buckets[OLD].clone()), seal, "a".to_owned());
         storage.with_url(OLD).with_opener(self.opener(Behaviours::new()))
     }
@@ -119,7 +119,7 @@ impl World {
 
     /// From the backup of `a`. It is not released.
     async fn restore(&self, id: &str, url: &str) -> TestCluster {
-        let family = Family::find(&self.backup(), &Search::default()).await;
+        let family = RelatedBackups::find(&self.backup(), &BackupSearch::default()).await;
         let cluster = TestCluster { source: self.backup().source().await.unwrap(), ..self.cluster(id, url).await };
         cluster.propose(stores::replace(&family.history)).await;
         cluster
@@ -127,7 +127,7 @@ impl World {
 
     async fn successor(&self, id: &str, url: &str) -> TestCluster {
         let cluster = self.restore(id, url).await;
-        cluster.release(Consent::None).await.unwrap();
+        cluster.release(TakeoverConsent::None).await.unwrap();
         cluster.start().await
     }
 
@@ -185,7 +185,7 @@ impl TestCluster {
         self.change(StoreChange::Waive { url: url.to_owned() }).await;
     }
 
-    async fn release(&self, consent: Consent) -> Result<(), String> {
+    async fn release(&self, consent: TakeoverConsent) -> Result<(), String> {
         let takeover = Takeover { source: self.source.clone(), consent };
         for change in self.stores.take_over(&takeover).await.map_err(|refusal| refusal.message)? {
             self.change(change).await;
@@ -203,11 +203,11 @@ impl TestCluster {
     }
 
     fn reasons(&self) -> Vec<BlockReason> {
-        Standing::read(&*self.stores.groups).unwrap().blockers().map(|blocker| blocker.reason).collect()
+        ServiceState::read(&*self.stores.groups).unwrap().blockers().map(|blocker| blocker.reason).collect()
     }
 
     fn acts(&self) -> bool {
-        Standing::read(&*self.stores.groups).unwrap().stops_effects().is_none()
+        ServiceState::read(&*self.stores.groups).unwrap().stops_effects().is_none()
     }
 }
 

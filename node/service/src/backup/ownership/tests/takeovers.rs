@@ -32,16 +32,19 @@ async fn silence_does_not_outweigh_a_sign_of_life() {
         let old = world.first().await;
         let new = world.restore("b", OLD).await;
         if sign == "an answer" {
-            assert_refused(new.release(Consent::DataLoss).await, "cluster a still writes there");
+            assert_refused(new.release(TakeoverConsent::DataLoss).await, "cluster a still writes there");
         } else {
             world.back_up(2).await;
         }
         old.set(OLD, Behaviour::Throttled);
-        assert_refused(new.release(Consent::Replaces("a".to_owned())).await, "cluster a has run after the restore");
+        assert_refused(
+            new.release(TakeoverConsent::Replaces("a".to_owned())).await,
+            "cluster a has run after the restore",
+        );
         assert!(old.acts() && world.owner().await == "a", "{sign}");
 
-        new.release(Consent::DataLoss).await.unwrap();
-        new.release(Consent::None).await.unwrap();
+        new.release(TakeoverConsent::DataLoss).await.unwrap();
+        new.release(TakeoverConsent::None).await.unwrap();
         old.set(OLD, Behaviour::Works);
         sleep(ROUND).await;
         assert!(!old.acts() && world.owner().await == "b", "{sign}");
@@ -54,13 +57,13 @@ async fn a_throttled_cluster_is_asked_at_its_address_and_silence_needs_its_id() 
     let old = world.first().await;
     old.set(OLD, Behaviour::Throttled);
     let new = world.restore("b", OLD).await;
-    let named = Consent::Replaces("a".to_owned());
-    *world.presence.lock().unwrap() = Presence::Cluster("a".to_owned());
-    for consent in [Consent::None, named.clone(), Consent::DataLoss] {
+    let named = TakeoverConsent::Replaces("a".to_owned());
+    *world.presence.lock().unwrap() = ProbeResult::Cluster("a".to_owned());
+    for consent in [TakeoverConsent::None, named.clone(), TakeoverConsent::DataLoss] {
         assert_refused(new.release(consent).await, "cluster a still writes there");
     }
-    *world.presence.lock().unwrap() = Presence::Unknown("timed out".to_owned());
-    for consent in [Consent::None, Consent::Replaces("other".to_owned())] {
+    *world.presence.lock().unwrap() = ProbeResult::Unknown("timed out".to_owned());
+    for consent in [TakeoverConsent::None, TakeoverConsent::Replaces("other".to_owned())] {
         assert_refused(new.release(consent).await, "--replaces a");
     }
     assert_eq!(world.owner().await, "a");
@@ -114,11 +117,11 @@ async fn a_write_once_store_changes_its_owner() {
     };
     let mut old = world.first().await;
     old.set(OLD, Behaviour::WriteOnce);
-    assert_refused(restore("staging").await.release(Consent::None).await, "cluster a still writes there");
+    assert_refused(restore("staging").await.release(TakeoverConsent::None).await, "cluster a still writes there");
     for id in ["b", "c"] {
         old.job = None;
         let new = restore(id).await;
-        new.release(Consent::None).await.unwrap();
+        new.release(TakeoverConsent::None).await.unwrap();
         assert!(!old.start().await.acts());
         old = new.start().await;
         assert!(old.acts() && world.owner().await == id);
@@ -132,11 +135,11 @@ async fn of_two_releases_at_once_only_one_succeeds() {
     drop(world.first().await);
     let b = world.restore("b", OLD).await;
     let c = world.restore("c", OLD).await;
-    let (first, second) = tokio::join!(b.release(Consent::None), c.release(Consent::None));
+    let (first, second) = tokio::join!(b.release(TakeoverConsent::None), c.release(TakeoverConsent::None));
     assert_refused(first, "another restored cluster");
     second.unwrap();
     let _running = c.start().await;
-    assert_refused(b.release(Consent::None).await, "cluster c still writes there");
+    assert_refused(b.release(TakeoverConsent::None).await, "cluster c still writes there");
 }
 
 #[tokio::test(start_paused = true)]
@@ -145,14 +148,14 @@ async fn the_source_is_asked_although_the_settings_name_another_store() {
     let production = world.first().await;
     let staging = world.restore("b", NEW).await;
     assert_refused(
-        staging.release(Consent::None).await,
+        staging.release(TakeoverConsent::None).await,
         "s3://old, which it was restored from: cluster a still writes",
     );
     staging.set(OLD, Behaviour::Throttled);
-    assert_refused(staging.release(Consent::None).await, "Let this node read and write there");
+    assert_refused(staging.release(TakeoverConsent::None).await, "Let this node read and write there");
     assert!(production.acts());
     // The source is gone, with its region.
-    staging.release(Consent::DataLoss).await.unwrap();
+    staging.release(TakeoverConsent::DataLoss).await.unwrap();
     assert_eq!(staging.start().await.call("a1").await, Call::Made);
 }
 
@@ -160,7 +163,7 @@ async fn the_source_is_asked_although_the_settings_name_another_store() {
 async fn an_unrelated_owner_keeps_a_shared_store() {
     let world = World::new();
     let other = world.cluster("other", OLD).await.start().await;
-    world.restore("b", OLD).await.release(Consent::None).await.unwrap();
+    world.restore("b", OLD).await.release(TakeoverConsent::None).await.unwrap();
     assert!(!world.first().await.acts());
     assert!(other.acts() && world.owner().await == "other");
 }
@@ -176,9 +179,9 @@ async fn release_0_3_0_is_challenged_and_told_in_its_file() {
         assert_eq!(world.first_file().await["challenger"], "b");
         world.put_first_file(&file).await;
     };
-    assert_refused(tokio::join!(new.release(Consent::None), answer).0, "cluster a still writes there");
-    assert_refused(new.release(Consent::None).await, "cluster a has run after the restore");
-    new.release(Consent::DataLoss).await.unwrap();
+    assert_refused(tokio::join!(new.release(TakeoverConsent::None), answer).0, "cluster a still writes there");
+    assert_refused(new.release(TakeoverConsent::None).await, "cluster a has run after the restore");
+    new.release(TakeoverConsent::DataLoss).await.unwrap();
     assert_eq!(world.first_file().await, json!({ "cluster": "b", "replaced": ["a"], "challenger": null }));
 
     // Now release 0.3.0 is the restored cluster.
