@@ -63,7 +63,7 @@ pub struct Worker {
 #[derive(Deserialize)]
 #[serde(try_from = "RawFields")]
 pub struct Description {
-    lease_seconds: u32,
+    lease: Duration,
     max_upload_bytes: Option<u64>,
     tools: Vec<String>,
     profiles: Vec<String>,
@@ -74,8 +74,9 @@ impl TryFrom<RawFields> for Description {
     type Error = serde_json::Error;
 
     fn try_from(answer: RawFields) -> serde_json::Result<Self> {
+        let lease_seconds: f64 = answer.required(DescribeAnswer::LEASE_SECONDS)?;
         Ok(Self {
-            lease_seconds: answer.required(DescribeAnswer::LEASE_SECONDS)?,
+            lease: Duration::try_from_secs_f64(lease_seconds.min(u32::MAX.into())).map_err(serde::de::Error::custom)?,
             max_upload_bytes: answer.or_default(DescribeAnswer::MAX_UPLOAD_BYTES)?,
             tools: answer.required(DescribeAnswer::TOOLS)?,
             profiles: answer.or_default(DescribeAnswer::PROFILES)?,
@@ -86,7 +87,7 @@ impl TryFrom<RawFields> for Description {
 
 impl Description {
     pub fn lease(&self) -> Duration {
-        Duration::from_secs(self.lease_seconds.into())
+        self.lease
     }
 
     pub fn max_upload_bytes(&self) -> u64 {

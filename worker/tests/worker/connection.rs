@@ -64,7 +64,7 @@ async fn without_renew_a_step_is_escalated_before_its_lease_ends() {
     let minimal = proxy(&fixture, |call, result| {
         if call["name"] == "describe" {
             result["data"]["tools"].as_array_mut().unwrap().retain(|tool| tool != "renew");
-            result["data"]["leaseSeconds"] = 1.into();
+            result["data"]["leaseSeconds"] = 1.0.into();
         }
         call["name"] != "renew"
     });
