@@ -67,7 +67,7 @@ pub async fn download(
                 files.push(EarlierFile { step, ..file });
             }
             Err(MissingFileReason::ForGood(why)) => {
-                progress.report(&format!("the file {id} of {source} is left out: {why}"))
+                progress.report(&format!("the file {id} of {source} is left out: {why}"));
             }
             Err(MissingFileReason::ForNow(why)) => {
                 return Err(Failure::temporary(format!("cannot download the file {id} of {source}: {why}")));

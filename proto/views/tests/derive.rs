@@ -1,4 +1,5 @@
 //! The bytes that derived views write, and what they read.
+#![expect(clippy::unwrap_used, reason = "tests")]
 
 use agentprocess::json::Object;
 use quorate_views::{Fields, Lenient, OrderedMap, Raw, View};

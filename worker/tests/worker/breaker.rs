@@ -5,7 +5,7 @@ mod rules;
 
 use std::time::Duration;
 
-use rules::{Breaker, Fault, Novelty, StepKey};
+use rules::{Breaker, Fault, ProbePreference, StepKey};
 use tokio::time::Instant;
 
 /// `a1` is the step of kind `a` in run 1.
@@ -62,11 +62,14 @@ fn one_probe_runs_at_a_time_and_prefers_what_has_not_failed() {
     breaker.succeeded(&step("a0"), before);
     assert_eq!((breaker.choices(at(1)), breaker.next_probe(at(1))), (None, Some(at(2))));
     let best = |name| breaker.choices(at(2)).unwrap().iter().find(|new| breaker.admits(&step(name), **new, at(2)));
-    assert_eq!(["b2", "a2", "a1"].map(best), [Novelty::NewKind, Novelty::NewStep, Novelty::Any].each_ref().map(Some));
+    assert_eq!(
+        ["b2", "a2", "a1"].map(best),
+        [ProbePreference::NewKind, ProbePreference::NewStep, ProbePreference::Any].each_ref().map(Some)
+    );
 
     breaker.started(&step("a2"));
     breaker.forget_old_failures(at(10_000));
-    assert!(breaker.is_paused(&step("b3")) && !breaker.admits(&step("b3"), Novelty::Any, at(10_000)));
+    assert!(breaker.is_paused(&step("b3")) && !breaker.admits(&step("b3"), ProbePreference::Any, at(10_000)));
     breaker.still_broken("no credit", at(10_000));
     breaker.ended(&step("a2"), at(10_000));
     assert_eq!((breaker.problem(), breaker.next_probe(at(10_000))), (Some((None, "no credit")), Some(at(10_030))));

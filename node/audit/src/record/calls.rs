@@ -41,7 +41,7 @@ impl StepCalls {
         let Some(call) = self.0.get_mut(&number) else { return false };
         match (kind, event.outcome.get(), event.answer.get()) {
             (EventKind::CallEnded(_), Some(CallOutcome::NotMade), _) if !call.is_done => {
-                call.standing = CallValidity::Void
+                call.standing = CallValidity::Void;
             }
             (EventKind::CallEnded(_), Some(CallOutcome::Done), _) => {
                 call.is_done = true;

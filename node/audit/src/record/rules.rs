@@ -176,8 +176,8 @@ impl RuleChecker {
         let names = given.iter().chain(hashed.iter()).map(|(name, _)| name);
         let free: BTreeSet<_> = names.filter(|name| bound.get(name).is_none()).collect();
         if !bound.is_empty() || rule.free.is_present() {
-            let named = rule.free.get().unwrap_or_default();
-            if let Some(extra) = free.iter().find(|name| named.iter().all(|allowed| allowed != **name)) {
+            let listed = rule.free.get().unwrap_or_default();
+            if let Some(extra) = free.iter().find(|name| listed.iter().all(|allowed| allowed != **name)) {
                 return Err(format!("with the argument {extra}, which its rule does not name"));
             }
             self.coverage.count(Rule::ArgumentNames);

@@ -169,7 +169,7 @@ impl RaftGroups {
         match verdict {
             ConsistencyVerdict::Unknown => {}
             ConsistencyVerdict::Correct => {
-                tracing::debug!(group = %name(group.id), index, "a majority has the same state")
+                tracing::debug!(group = %name(group.id), index, "a majority has the same state");
             }
             ConsistencyVerdict::NoMajority => tracing::error!(
                 group = %name(group.id), index, other = digest.node,

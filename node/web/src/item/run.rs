@@ -65,7 +65,7 @@ impl Run {
     }
 
     pub(crate) fn is_overdue(&self, item: &Item) -> bool {
-        self.view.steps.get(item.step).is_some_and(|step| step.is_overdue())
+        self.view.steps.get(item.step).is_some_and(quorate_model::view::Step::is_overdue)
     }
 
     /// The files that the run cites anywhere, each with its signed URL.

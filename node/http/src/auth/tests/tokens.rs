@@ -81,7 +81,7 @@ async fn invalid_tokens_are_refused() {
         let refused = server.authenticate(&token).await.unwrap_err();
         match refused {
             AuthError::Invalid(actual) => {
-                assert!(actual.as_str() == reason || what.contains("critical"), "{what}: {actual}")
+                assert!(actual.as_str() == reason || what.contains("critical"), "{what}: {actual}");
             }
             AuthError::NoIdentity
             | AuthError::GroupOverage

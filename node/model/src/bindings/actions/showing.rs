@@ -58,7 +58,7 @@ impl Reader<'_> {
         let word = self.text(node)?;
         let kind = ValueKind::parse(&word);
         if kind.is_none() {
-            let known: Vec<_> = ValueKind::ALL.iter().map(|kind| kind.as_str()).collect();
+            let known: Vec<_> = ValueKind::ALL.iter().map(ValueKind::as_str).collect();
             self.unknown(node, "there is no kind", &word, &known);
         }
         kind
