@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use agentprocess::time::Timestamp;
 use futures_util::TryStreamExt as _;
-use quorate_audit::log::{SignedFile, Trust, VerifyOptions, verify};
+use quorate_audit::log::{Breach, BrokenRule, SignedFile, Trust, VerifyOptions, verify};
 use quorate_model::admin::AuditQuery;
 use quorate_service::operations::Auditor;
 
@@ -22,6 +22,12 @@ pub(super) struct Download {
 
 /// Call it last, so that the log also has the seed's restore or recovery.
 pub async fn check() {
+    check_with_late_news(&[]).await;
+}
+
+/// In these runs, people have denied a payment, and have learned better only after a later one. The log then rightly shows that their
+/// sum was above a threshold.
+pub async fn check_with_late_news(runs: &[&str]) {
     let Download { log, keys } = eventually!(async || download(None, None).await);
     let trust = Trust { keys: Some(keys.into_iter().collect()), ..Trust::default() };
     let file = SignedFile { name: "the audit log".to_owned(), reader: Box::new(&log[..]) };
@@ -29,7 +35,9 @@ pub async fn check() {
     let verified = verified.unwrap_or_else(|error| violated!("{error:#}"));
     let approvals = verified.files[0].approvals.as_ref().expect("a log has approvals");
     // Not `--rules`: that also refuses the approval of a requester, which some generated rules allow.
-    if let Some(call) = approvals.broken_rules.first() {
+    let is_explained =
+        |call: &BrokenRule| matches!(call.breach, Breach::AboveThreshold { .. }) && runs.contains(&&*call.id.run);
+    if let Some(call) = approvals.broken_rules.iter().find(|call| !is_explained(call)) {
         violated!("the audit log does not justify call {} of {}: {}", call.id, call.tool, call.breach);
     }
     if approvals.tools.values().any(|counts| counts.approved_by_others > 0) {

@@ -140,6 +140,15 @@ impl Entry {
 }
 
 impl Bank {
+    /// The runs that have paid while the server wrongly believed that an earlier call of theirs had not happened.
+    pub fn runs_with_late_news(&self) -> Vec<&'static str> {
+        let is_overtaken = |denied: &&Entry| {
+            let is_between = |other: &Entry| denied.at < other.at && Some(other.at) <= denied.corrected_at;
+            self.entries_of(denied.case).any(|other| other.is_paid && is_between(other))
+        };
+        self.entries.iter().filter(is_overtaken).map(|entry| entry.run).collect()
+    }
+
     pub fn new(policy: Policy) -> Self {
         Self {
             policy,

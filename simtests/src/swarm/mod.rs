@@ -107,7 +107,7 @@ pub async fn scenario() {
     if !swarm.bank.has_been_restored {
         invariants::check_history();
     }
-    audit::check().await;
+    audit::check_with_late_news(&swarm.bank.runs_with_late_news()).await;
     swarm.bank.features.values().for_each(features::count_meetings);
     report::finish(None);
 }
