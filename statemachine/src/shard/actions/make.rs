@@ -237,8 +237,8 @@ fn doubt(
     }))
 }
 
-/// The calls of a lost run are in no list of its repeat. So whoever lets a step go on does that only for its present actions, and a
-/// rework asks again. Since feature level 7.
+/// The calls of a lost run are in no list of its repeat. So a person who returns or completes a step answers only for its present
+/// actions, and a rework asks again. Since feature level 7.
 fn lost_run_after_rework(
     facts: Facts<'_>,
     plan: &Plan,
@@ -246,7 +246,8 @@ fn lost_run_after_rework(
     step: u32,
 ) -> Result<Option<Question>, Fatal> {
     let about_restore = waivers.answers().map(|(answer, _)| answer).filter(|answer| {
-        answer.step == step && answer.question == [QuestionKind::RestoredStep] && answer.answer == Answer::Return
+        let goes_on = matches!(answer.answer, Answer::Return | Answer::Complete);
+        answer.step == step && answer.question == [QuestionKind::RestoredStep] && goes_on
     });
     let Some(answered) = about_restore.map(|answer| answer.revision).max() else { return Ok(None) };
     let mut lists = plan.fixed(facts).into_iter().filter_map(|(proposer, _)| facts.head.steps[proposer].current);

@@ -216,6 +216,11 @@ fn a_restored_cluster_finds_a_call_whatever_its_arguments() {
 
 #[test]
 fn the_repeat_of_a_lost_run_asks_again_after_a_rework() {
+    rework_the_repeat_of_a_lost_run(false);
+    rework_the_repeat_of_a_lost_run(true);
+}
+
+fn rework_the_repeat_of_a_lost_run(is_completed_by_hand: bool) {
     let server = TestServer::new();
     start(&server, "", "");
     let early = backup(&server);
@@ -227,9 +232,15 @@ fn the_repeat_of_a_lost_run_asks_again_after_a_rework() {
     // Olga sees that the list lacks the call of the lost run.
     let run = start_with_id(&server, "", "", "again");
     run.get_approved(&[FREIGHT]);
-    run.answer(&caller("olga"), Way::Return).unwrap();
-    run.pay_and_rework(1);
-    run.get_approved(&[FREIGHT, GOODS]);
+    if is_completed_by_hand {
+        run.answer(&caller("olga"), Way::Complete).unwrap();
+        run.decide("fin", "rejected");
+        run.get_approved(&[GOODS, FREIGHT]);
+    } else {
+        run.answer(&caller("olga"), Way::Return).unwrap();
+        run.pay_and_rework(1);
+        run.get_approved(&[FREIGHT, GOODS]);
+    }
     assert_has(&run.try_action(2), &format!("the lost run {}", lost.run));
     run.answer(&caller("olga"), Way::Return).unwrap();
     assert_eq!(run.try_action(2), "");
