@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 use madsim::runtime::Runtime;
 use tokio::task::spawn_local;
 
-use crate::faults::{Fault, lasting};
+use crate::faults::{Fault, Kind, lasting};
 use crate::machine::Machine;
 use crate::options::Options;
 use crate::plan::{Story, plan};
@@ -77,9 +77,17 @@ async fn scenario(mut faults: Vec<Fault>) {
         lasting::happen().await;
         invariants::check_history();
     }
-    if let Some(fault) = last.into_iter().next() {
+    let last = last.into_iter().next();
+    // After a roll-back, two nodes can have writes that the intact one lacks. If it leads, both stop, and nobody can export the log.
+    let may_stop_majority = last.as_ref().is_some_and(|fault| fault.kind == Kind::RollBack);
+    if may_stop_majority {
+        invariants::audit::check().await;
+    }
+    if let Some(fault) = last {
         fault.happen().await;
     }
-    invariants::audit::check().await;
+    if !may_stop_majority {
+        invariants::audit::check().await;
+    }
     report::finish(None);
 }
