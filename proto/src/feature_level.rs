@@ -98,6 +98,8 @@ impl FeatureLevels {
     pub const CATALOG_LEASES: u32 = 6;
     /// The first level at which an effect keeps its state across corrections, reworks and restores, and a call names all its consents.
     pub const EFFECTS: u32 = 7;
+    /// The first level at which the votes of the asking node confirm a query, and lists learn the number of shards from the shards.
+    pub const WITNESSES: u32 = 7;
     /// The first level at which an operator can skip what a restore would repeat.
     pub const SKIPS: u32 = 4;
 

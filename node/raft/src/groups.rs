@@ -4,7 +4,7 @@
 //! To write, propose a command. To read a group with a replica on this node, get its state and call a read function of
 //! the state machine. To read other groups, send a [`Query`](quorate_proto::Query) to a node that leads them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -42,11 +42,6 @@ impl Shards {
 /// The home shard of a request id before the first move of homes: one of the initial shards.
 pub fn home_shard(org: &str, request: &str, shards: Shards) -> u16 {
     Layout { initial: shards.initial, shards: 0 }.home(org, request)
-}
-
-/// The shard of a new run: the home of the request id once all shards are homes, since one commit is enough there.
-pub fn new_run_shard(org: &str, request: &str, shards: Shards) -> u16 {
-    Layout { initial: shards.initial, shards: shards.total }.home(org, request)
 }
 
 /// The state of a group at one moment. Later writes do not change it.
@@ -90,6 +85,14 @@ pub enum Leader {
     Unknown,
 }
 
+/// A node's latest votes for one leader. They confirm a read that began before they were collected. The default has no votes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Witness {
+    pub node: u64,
+    /// The term of the vote in each group.
+    pub terms: BTreeMap<GroupId, u64>,
+}
+
 /// The answer of a removed node to all calls.
 pub const REMOVED: &str = "the node that you called was removed from the cluster; call another one";
 
@@ -114,6 +117,17 @@ pub trait Groups: Send + Sync + 'static {
     /// The current state of a group with a replica on this node. The read is linearizable: the state contains every
     /// write that was answered before this call, on any node (READ-FRESH).
     async fn state(&self, group: GroupId) -> Result<GroupState, Unavailable>;
+
+    /// Collects this node's votes for the node `leader`.
+    fn witness(&self, _leader: u64) -> Witness {
+        Witness::default()
+    }
+
+    /// Like [`Groups::state`], but the state may lack writes that were answered after the witness was collected. It needs no message if this
+    /// node and the witness are a majority.
+    async fn state_with_witness(&self, group: GroupId, _: &Witness) -> Result<GroupState, Unavailable> {
+        self.state(group).await
+    }
 
     /// A state of a group with a replica on this node that contains all answered writes of this node, but maybe not
     /// those of others. Cheaper than [`Groups::state`], since it needs no message to other nodes.

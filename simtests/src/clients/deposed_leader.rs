@@ -1,7 +1,8 @@
 //! Calls at a leader that is cut off, and does not know yet that another node leads.
 //!
 //! Its state differs from the true one only in the runs that have changed since. So this client advances a run at the new leader. After
-//! each write, it sends the old leader calls that are valid only since that write. The old leader must not refuse them.
+//! each write, it sends the old leader calls that are valid only since that write. The old leader must not refuse them, or list a step
+//! that has been claimed since.
 
 use std::time::Duration;
 
@@ -54,6 +55,7 @@ pub async fn advance_and_ask(new: &RunningNode, old: &RunningNode, run: &str) ->
 
     let token = &at_new(claim("s0")).await?["token"];
     let submit = || write(run, "submit", json!({ "token": token, "output": { "n": 1 }, "summary": "done" }));
+    at_old(Call::read(AGENT, "get_work", json!({ "process": NAME }))).await;
     at_old(Call::read(AGENT, "quorate_files", json!({ "token": token }))).await;
     at_old(write(run, "renew", json!({ "token": token }))).await;
     at_old(submit()).await;

@@ -30,7 +30,9 @@ use super::status::Warnings;
 use super::transport::call_peer;
 use super::type_config::{LogId, Runtime, name};
 use crate::blocker::Authority;
-use crate::groups::{Changes, GroupState, Groups, Leader, NoAnswer, REMOVED, Shards, Unavailable, async_trait};
+use crate::groups::{
+    Changes, GroupState, Groups, Leader, NoAnswer, REMOVED, Shards, Unavailable, Witness, async_trait,
+};
 
 /// Pause before the leader is asked again.
 const RETRY: Duration = Duration::from_millis(10);
@@ -159,6 +161,12 @@ impl RaftGroups {
         let rows = Box::pin(self.in_time(group.id, group.view_with(engine, log_id))).await?;
         let at = group.clock(&rows).map_err(Unavailable)?;
         Ok(GroupState::new(Arc::new(rows), at))
+    }
+
+    async fn state_for_read(&self, group: &Group, confirmed: ReadIndex) -> Result<GroupState, Unavailable> {
+        let mut state = self.state_with(group, confirmed.log_id.into()).await?;
+        state.at = state.at.max(confirmed.at);
+        Ok(state)
     }
 
     /// The next timer of a shard, if this node leads it. After this call, [`Self::timer_changed`] only returns for an earlier
@@ -374,10 +382,21 @@ impl Groups for RaftGroups {
         // Also limits how long a read waits for the reads before it.
         let confirmed = async { group.shared_read_index.get(confirm).await.map_err(|e: Unavailable| e.0) };
         let span = tracing::trace_span!("confirm_leader", group = %name(id));
-        let ReadIndex { log_id, at } = self.in_time(id, confirmed).instrument(span).await?;
-        let mut state = self.state_with(&group, log_id.into()).await?;
-        state.at = state.at.max(at);
-        Ok(state)
+        let confirmed = self.in_time(id, confirmed).instrument(span).await?;
+        self.state_for_read(&group, confirmed).await
+    }
+
+    fn witness(&self, leader: u64) -> Witness {
+        self.witness_for(leader)
+    }
+
+    async fn state_with_witness(&self, id: GroupId, witness: &Witness) -> Result<GroupState, Unavailable> {
+        let group = self.group(id)?;
+        let confirmed = group.witnessed_read_index(self.context.node, witness, &self.clock);
+        match self.in_time(id, confirmed.map(Ok)).await? {
+            Some(confirmed) => self.state_for_read(&group, confirmed).await,
+            None => self.state(id).await,
+        }
     }
 
     async fn state_with_own_writes(&self, id: GroupId) -> Result<GroupState, Unavailable> {

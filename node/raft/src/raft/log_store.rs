@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::{Stream, StreamExt, stream};
@@ -15,6 +15,7 @@ use quorate_env::engine::{Batch, Engine, Row, Table, flush};
 use quorate_proto::{GroupId, codec};
 
 use super::log_cache::LogCache;
+use super::state_machine::GroupShared;
 use super::stored;
 use super::type_config::{LogEntry, LogId, TypeConfig, Vote, name};
 
@@ -30,17 +31,16 @@ pub(super) struct LogStore {
     engine: Arc<dyn Engine>,
     group: GroupId,
     cache: Arc<Mutex<LogCache>>,
-    /// See [`GroupShared::needed_entry`](super::state_machine::GroupShared::needed_entry).
-    needed_entry: Arc<AtomicU64>,
+    shared: Arc<GroupShared>,
 }
 
 impl LogStore {
     pub(super) fn new(engine: Arc<dyn Engine>, group: GroupId) -> Self {
-        Self { engine, group, cache: Arc::default(), needed_entry: Arc::default() }
+        Self { engine, group, cache: Arc::default(), shared: Arc::default() }
     }
 
-    pub(super) fn with_needed_entry(self, needed_entry: Arc<AtomicU64>) -> Self {
-        Self { needed_entry, ..self }
+    pub(super) fn with_shared(self, shared: Arc<GroupShared>) -> Self {
+        Self { shared, ..self }
     }
 
     fn cache(&self) -> MutexGuard<'_, LogCache> {
@@ -159,7 +159,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        Ok(self.meta::<stored::Vote>(MetaKey::Vote(self.group))?.map(Into::into))
+        let vote = self.meta::<stored::Vote>(MetaKey::Vote(self.group))?.map(Vote::from);
+        Ok(vote.inspect(|vote| self.shared.record_vote(*vote)))
     }
 }
 
@@ -177,6 +178,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
+        self.shared.record_vote(*vote);
         let mut batch = Batch::default();
         batch.put(Table::Meta, MetaKey::Vote(self.group).encode(), codec::encode(&stored::Vote::from(*vote)));
         self.engine.write(batch)?;
@@ -216,7 +218,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     /// building a snapshot flushes. For the same reason, entries that the backup still needs can stay.
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
         let mut end = log_id.index() + 1;
-        let needed = self.needed_entry.load(Ordering::Relaxed);
+        let needed = self.shared.needed_entry.load(Ordering::Relaxed);
         // If a snapshot was installed, the log may end before it, and have entries that were never committed.
         if (1..end).contains(&needed) && self.last_entry()? >= Some(log_id) {
             end = needed;

@@ -82,6 +82,7 @@ mod tests;
 mod transport;
 mod type_config;
 mod wire;
+mod witness;
 
 pub use archive::{ArchivedEntry, StateAtEntry};
 pub use authority::Replacement;

@@ -355,7 +355,7 @@ pub(super) async fn open_replica(
         StateMachineStore::open(Arc::clone(&context.engine), id, context.machine.clone(), Arc::clone(shared));
     let state_machine = state_machine.map_err(|e| e.to_string())?;
     let transport = Arc::clone(&context.transport);
-    let log = LogStore::new(Arc::clone(&context.engine), id).with_needed_entry(Arc::clone(&shared.needed_entry));
+    let log = LogStore::new(Arc::clone(&context.engine), id).with_shared(Arc::clone(shared));
     let (shared, metrics) = (Arc::clone(shared), SenderMetrics::default());
     let network = NetworkFactory { transport, node: context.node, group: id, shared, metrics: Arc::clone(&metrics) };
     let raft = Raft::new(context.node, Arc::clone(&context.config), network, log, state_machine.clone()).await;

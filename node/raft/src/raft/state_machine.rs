@@ -28,7 +28,7 @@ use super::snapshot::{SnapshotData, SnapshotWriter, generation_range};
 use super::snapshot_sender::OutgoingSnapshot;
 use super::spare_followers::FollowerOrder;
 use super::state_rows::{AppliedState, StateRows};
-use super::type_config::{LogEntry, LogId, Membership, Snapshot, SnapshotMeta, TypeConfig, name};
+use super::type_config::{LogEntry, LogId, Membership, Snapshot, SnapshotMeta, TypeConfig, Vote, name};
 
 const BATCH_ENTRIES_MAX: usize = 64;
 
@@ -42,7 +42,9 @@ pub(super) struct GroupShared {
     /// Bytes written to the log since the node started.
     pub(super) log_bytes: AtomicU64,
     /// The first log entry that the backup still needs. 0: none.
-    pub(super) needed_entry: Arc<AtomicU64>,
+    pub(super) needed_entry: AtomicU64,
+    /// The replica's last vote. The log records it before it stores it, so no granted vote is newer.
+    latest_vote: Mutex<Option<Vote>>,
     /// Notified when the next timer may have changed. Only the task of [`quorate_service::jobs::timers`] waits for it.
     pub(super) timer_changed: Notify,
     /// The next timer that this task knows, in milliseconds: it needs to know earlier ones only. 0: notify it of each
@@ -81,6 +83,17 @@ impl GroupShared {
 
     fn set_summary(&self, summary: Option<StateSummary>) {
         *self.summary.lock().unwrap_or_else(PoisonError::into_inner) = summary;
+    }
+
+    pub(super) fn latest_vote(&self) -> Option<Vote> {
+        *self.latest_vote.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn record_vote(&self, vote: Vote) {
+        let mut latest = self.latest_vote.lock().unwrap_or_else(PoisonError::into_inner);
+        if latest.is_none_or(|latest| latest.leader_id < vote.leader_id) {
+            *latest = Some(vote);
+        }
     }
 
     /// The state of which a digest is due, and the index of its entry.

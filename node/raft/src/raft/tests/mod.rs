@@ -25,6 +25,7 @@ mod stored_kinds;
 mod test_network;
 mod timers;
 mod transfers;
+mod witness;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -79,8 +79,10 @@ async fn truncated_and_purged_entries_cannot_be_read() {
 /// Entries after a snapshot that was installed may never have been committed, so they must not stay.
 #[tokio::test]
 async fn purged_entries_stay_while_the_backup_needs_them() {
-    let (engine, needed) = (Arc::new(Memory::new()), Arc::new(std::sync::atomic::AtomicU64::new(3)));
-    let mut log = LogStore::new(Arc::clone(&engine) as _, SHARD).with_needed_entry(Arc::clone(&needed));
+    let (engine, shared) = (Arc::new(Memory::new()), Arc::new(super::super::state_machine::GroupShared::default()));
+    let needed = &shared.needed_entry;
+    needed.store(3, std::sync::atomic::Ordering::Relaxed);
+    let mut log = LogStore::new(Arc::clone(&engine) as _, SHARD).with_shared(Arc::clone(&shared));
     let id = |index| LogId::new(Vote::new_committed(1, 1).leader_id, index);
     let indexes = |entries: Vec<LogEntry>| entries.iter().map(LogEntry::index).collect::<Vec<_>>();
     log.append((1..9).map(|index| LogEntry::new_blank(id(index))), IOFlushed::noop()).await.unwrap();

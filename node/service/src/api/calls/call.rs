@@ -8,9 +8,9 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
-use quorate_proto::{Caller, CallerKind, Code, Grant, GroupId, Refusal, WorkKey, codec};
+use quorate_proto::{Caller, CallerKind, Code, FeatureLevels, Grant, GroupId, Refusal, WorkKey, codec};
 use quorate_raft::blocker::BlockedWork;
-use quorate_raft::groups::{Changes, LateAnswer, Leader, Unavailable};
+use quorate_raft::groups::{Changes, LateAnswer, Leader, Unavailable, Witness};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use tracing::Instrument as _;
@@ -60,6 +60,10 @@ pub(crate) enum PeerRequest {
     Offer(OfferRequest),
     /// Since feature level 3.
     FreeSteps(Box<FreeStepsRequest>),
+    /// Replaces `Query` since feature level 7.
+    WitnessedQuery(Box<GroupsQuery>, Witness),
+    /// Replaces `FreeSteps` since feature level 7.
+    WitnessedFreeSteps(Box<FreeStepsRequest>, Witness),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -69,6 +73,8 @@ pub(crate) enum PeerResponse {
     Changes(Changes),
     Offer(Option<WorkKey>),
     FreeSteps(Option<FreeSteps>),
+    /// The witness has the responding node's votes for the asking one.
+    WitnessedQuery(Box<QueryResponse>, Witness),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -163,7 +169,8 @@ impl Api {
                             PeerResponse::Query(_)
                             | PeerResponse::Changes(_)
                             | PeerResponse::Offer(_)
-                            | PeerResponse::FreeSteps(_),
+                            | PeerResponse::FreeSteps(_)
+                            | PeerResponse::WitnessedQuery(..),
                         ) => {}
                         Err(e) => tracing::debug!(
                             node,
@@ -186,10 +193,19 @@ impl Api {
     pub async fn serve(&self, request: &[u8]) -> Vec<u8> {
         let response = match codec::decode(request) {
             Ok(PeerRequest::Call(call)) => PeerResponse::Call(self.execute_forwarded(&call).await),
-            Ok(PeerRequest::Query(query)) => PeerResponse::Query(Box::new(self.answer_query(*query).await)),
+            Ok(PeerRequest::Query(query)) => PeerResponse::Query(Box::new(self.answer_earlier_query(*query).await)),
+            Ok(PeerRequest::WitnessedQuery(query, witness)) => {
+                let response = self.answer_query(*query, &witness).await;
+                PeerResponse::WitnessedQuery(Box::new(response), self.groups.witness(witness.node))
+            }
             Ok(PeerRequest::Changes(query)) => self.answer_changes(query).await,
             Ok(PeerRequest::Offer(request)) => PeerResponse::Offer(self.offers.offer(&request.steps)),
-            Ok(PeerRequest::FreeSteps(request)) => PeerResponse::FreeSteps(self.answer_free_steps(&request).await),
+            Ok(PeerRequest::FreeSteps(request)) => {
+                PeerResponse::FreeSteps(self.answer_free_steps(&request, &Witness::default()).await)
+            }
+            Ok(PeerRequest::WitnessedFreeSteps(request, witness)) => {
+                PeerResponse::FreeSteps(self.answer_free_steps(&request, &witness).await)
+            }
             Err(e) => {
                 PeerResponse::Call(CallResponse::Done(envelope::refused(&retry(&format!("unreadable request: {e}")))))
             }
@@ -203,6 +219,10 @@ impl Api {
             Some(Leader::Node(node)) => CallResponse::NotLeader(Some(node)),
             Some(Leader::Unknown) => CallResponse::NotLeader(None),
         }
+    }
+
+    pub(crate) fn has_witnesses(&self) -> bool {
+        self.groups.feature_level() >= FeatureLevels::WITNESSES
     }
 
     pub(crate) async fn ask_peer(

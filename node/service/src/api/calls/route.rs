@@ -4,7 +4,6 @@ use std::sync::{Mutex, PoisonError};
 
 use quorate_proto::homes::HomeMove;
 use quorate_proto::{GroupId, Refusal, RunId};
-use quorate_raft::groups::{Leader, new_run_shard};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::layout::known_home;
 
@@ -51,14 +50,8 @@ impl Api {
             | ToolId::Upload
             | ToolId::CheckCall
             | ToolId::Steps => None,
-            ToolId::StartRun => {
-                let (org, request) = (&call.caller.org, call.arguments.str("requestId")?);
-                let shard = new_run_shard(org, request, shards);
-                // A shard that was just added has no leader for a moment.
-                let has_leader = self.groups.leader(GroupId::Shard(shard)) != Leader::Unknown;
-                Some(if has_leader { shard } else { self.home_of(org, request) })
-            }
-            ToolId::Take => Some(self.home_of(&call.caller.org, call.arguments.str("requestId")?)),
+            // An added shard is a home only after all shards know it. Lists rely on that.
+            ToolId::StartRun | ToolId::Take => Some(self.home_of(&call.caller.org, call.arguments.str("requestId")?)),
             ToolId::GetRun | ToolId::Claim | ToolId::Decide | ToolId::Cancel | ToolId::SendEvent => {
                 let run: RunId = call.arguments.str("runId")?.parse().ok()?;
                 Some(run.0.shard)
@@ -114,9 +107,7 @@ mod tests {
         assert_eq!(home_shard("demo", "r1", eight), home_shard("demo", "r1", shards(8, 30)));
         let mut homes = [0u32; 8];
         for n in 0..800 {
-            let (request, home) = (format!("r{n}"), home_shard("demo", &format!("r{n}"), eight));
-            assert_eq!(new_run_shard("demo", &request, eight), home);
-            homes[usize::from(home)] += 1;
+            homes[usize::from(home_shard("demo", &format!("r{n}"), eight))] += 1;
         }
         assert!(homes.iter().all(|n| (50..200).contains(n)), "{homes:?}");
         // The home shard stores the records of its request ids, so this hash must never change.
@@ -125,10 +116,9 @@ mod tests {
 
     #[test]
     fn new_runs_are_evenly_distributed() {
-        let shards = Shards { initial: 3, total: 5 };
         let mut runs = [0u32; 5];
         for n in 0..5000 {
-            runs[usize::from(new_run_shard("demo", &format!("r{n}"), shards))] += 1;
+            runs[usize::from(known_home(3, HomeMove::settled(5), "demo", &format!("r{n}")))] += 1;
         }
         assert!(runs.iter().all(|n| (850..1150).contains(n)), "{runs:?}");
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Command, GroupId, PageSize, Query, Refusal};
-use quorate_raft::groups::GroupState;
+use quorate_raft::groups::{GroupState, Witness};
 use quorate_statemachine::shard::due_timers;
 use quorate_statemachine::shard::tick::TIMERS_PER_ENTRY_MAX;
 use serde::{Deserialize, Serialize};
@@ -109,12 +109,13 @@ impl Api {
     ) -> Result<ListPage<R>, Refusal> {
         let (mut pages, mut missing) = (Vec::new(), BTreeSet::new());
         let (mut asked, mut shards) = (0, self.groups.shards().total);
-        // Shards may have been added a moment ago, so the catalog is asked for their number. If there are more than this
-        // node knows, they are asked next.
+        // Shards may have been added a moment ago. Each old shard knows their number before a run starts in them, and answers with it. If
+        // there are more than this node knows, they are asked next.
         while asked < shards {
             let mut by_position = from.group_by_position(asked..shards);
             asked = shards;
-            if let Some(mut groups) = by_position.last_entry() {
+            // Shards of earlier releases do not answer with the number.
+            if let Some(mut groups) = by_position.last_entry().filter(|_| !self.has_witnesses()) {
                 groups.get_mut().insert(GroupId::Catalog);
             }
             let responses = by_position
@@ -139,10 +140,14 @@ impl Api {
     }
 
     /// The state of a shard after its due timers have fired, unless there are too many. Also returns whether some are still due.
-    pub(crate) async fn state_for_list(&self, shard: GroupId) -> Result<(GroupState, bool), Refusal> {
+    pub(crate) async fn state_for_list(
+        &self,
+        shard: GroupId,
+        witness: &Witness,
+    ) -> Result<(GroupState, bool), Refusal> {
         let mut ticks = 0;
         loop {
-            let state = self.groups.state(shard).await?;
+            let state = self.groups.state_with_witness(shard, witness).await?;
             let due = due_timers::count(&state, state.at, DUE_TIMERS_MAX + 1).map_err(|e| storage_error(&e))?;
             if due == 0 || due > DUE_TIMERS_MAX || ticks == TICKS_MAX {
                 return Ok((state, due > 0));

@@ -5,17 +5,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentprocess::time::Timestamp;
-use futures_util::StreamExt as _;
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_proto::counters::CounterQuery;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{CallerKind, Command, GroupId, Page, PageSize, Query, QueryAnswer, Refusal, RunId, codec};
-use quorate_raft::groups::{GroupState, Leader, Unavailable, run_blocking};
+use quorate_raft::groups::{GroupState, Leader, Unavailable, Witness, run_blocking};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::query::answer;
 use quorate_statemachine::shard::access::query::lacks_reader;
 use quorate_statemachine::shard::due_timers;
+use quorate_statemachine::shard::homes::homes_row;
 use quorate_statemachine::shard::read::is_timer_due;
 use serde::{Deserialize, Serialize};
 
@@ -30,6 +31,8 @@ use crate::api::{Api, acquire_permit};
 pub(crate) const QUERY_LIMIT: Duration = Duration::from_secs(8);
 /// Delay before groups that did not answer are asked again.
 const RETRY_DELAY: Duration = Duration::from_millis(25);
+/// How long a node waits for another one's response as a witness for the groups that it leads itself. Then it confirms them with heartbeats.
+const WITNESS_WAIT: Duration = Duration::from_millis(5);
 /// Time limit for listing one group. It is shorter than the time that a list waits for a node.
 const GROUP_LIST_LIMIT: Duration = Duration::from_secs(1);
 /// How many ticks a read proposes at most. One tick fires all due timers of a run, but only some of a shard's.
@@ -48,8 +51,16 @@ pub(crate) struct QueryResponse {
     pub(crate) answers: Vec<QueryAnswer>,
     /// Groups without an answer, with the leader if another node leads the group and is known.
     pub(crate) unanswered: BTreeMap<GroupId, Option<u64>>,
-    /// The number of shards, if the catalog was queried.
+    /// The highest number of shards that one of the groups knows.
     pub(crate) shards: Option<u16>,
+}
+
+/// One node's part of a query.
+struct NodeAnswer {
+    asked: Vec<GroupId>,
+    response: QueryResponse,
+    /// That node's votes for this one.
+    witness: Witness,
 }
 
 impl Api {
@@ -87,29 +98,29 @@ impl Api {
 
     async fn query_until_answered(&self, gathered: &mut QueryResponse, query: &Query) {
         loop {
-            let mut by_leader: BTreeMap<Option<u64>, Vec<GroupId>> = BTreeMap::new();
+            let (mut led_here, mut by_leader) = (Vec::new(), BTreeMap::<u64, Vec<GroupId>>::new());
             for group in gathered.unanswered.keys() {
                 match self.groups.leader(*group) {
-                    Leader::Here => by_leader.entry(None).or_default().push(*group),
-                    Leader::Node(node) => by_leader.entry(Some(node)).or_default().push(*group),
+                    Leader::Here => led_here.push(*group),
+                    Leader::Node(node) => by_leader.entry(node).or_default().push(*group),
                     Leader::Unknown => {}
                 }
             }
-            let requests = by_leader.into_iter().map(async |(node, groups)| {
-                let query = GroupsQuery { groups: groups.clone(), query: query.clone() };
-                (groups, self.query_node(node, query).await)
-            });
-            let mut requests: FuturesUnordered<_> = requests.collect();
-            while let Some((groups, response)) = requests.next().await {
-                let Ok(response) = response else { continue };
-                for (group, leader) in &response.unanswered {
-                    self.groups.learn_leader(*group, *leader);
+            let ask = |(node, groups)| self.query_node(node, groups, query).boxed();
+            let mut requests: FuturesUnordered<_> = by_leader.into_iter().map(ask).collect();
+            if !led_here.is_empty() {
+                let mut witness = Witness::default();
+                if self.has_witnesses()
+                    && let Ok(Some(Ok(first))) = tokio::time::timeout(WITNESS_WAIT, requests.next()).await
+                {
+                    witness = self.gather(gathered, first);
                 }
-                gathered
-                    .unanswered
-                    .retain(|group, _| !groups.contains(group) || response.unanswered.contains_key(group));
-                gathered.answers.extend(response.answers);
-                gathered.shards = gathered.shards.or(response.shards);
+                requests.push(self.query_here(led_here, query, witness).map(Ok).boxed());
+            }
+            while let Some(answer) = requests.next().await {
+                if let Ok(answer) = answer {
+                    self.gather(gathered, answer);
+                }
             }
             if gathered.unanswered.is_empty() {
                 return;
@@ -118,25 +129,59 @@ impl Api {
         }
     }
 
-    async fn query_node(&self, node: Option<u64>, query: GroupsQuery) -> Result<QueryResponse, Unavailable> {
-        let (Some(node), Some(group)) = (node, query.groups.first().copied()) else {
-            return Ok(self.answer_query(query).await);
+    /// Adds a node's answer to the others, and returns its witness.
+    fn gather(&self, gathered: &mut QueryResponse, NodeAnswer { asked, response, witness }: NodeAnswer) -> Witness {
+        for (group, leader) in &response.unanswered {
+            self.groups.learn_leader(*group, *leader);
+        }
+        gathered.unanswered.retain(|group, _| !asked.contains(group) || response.unanswered.contains_key(group));
+        gathered.answers.extend(response.answers);
+        gathered.shards = gathered.shards.max(response.shards);
+        witness
+    }
+
+    async fn query_here(&self, asked: Vec<GroupId>, query: &Query, witness: Witness) -> NodeAnswer {
+        let response = self.answer_query(GroupsQuery { groups: asked.clone(), query: query.clone() }, &witness).await;
+        NodeAnswer { asked, response, witness }
+    }
+
+    async fn query_node(&self, node: u64, asked: Vec<GroupId>, query: &Query) -> Result<NodeAnswer, Unavailable> {
+        let query = Box::new(GroupsQuery { groups: asked.clone(), query: query.clone() });
+        let request = if self.has_witnesses() {
+            PeerRequest::WitnessedQuery(query, self.groups.witness(node))
+        } else {
+            PeerRequest::Query(query)
         };
-        match self.ask_peer(node, group, codec::encode(&PeerRequest::Query(Box::new(query)))).await? {
-            PeerResponse::Query(response) => Ok(*response),
+        match self.ask_peer(node, asked[0], codec::encode(&request)).await? {
+            PeerResponse::Query(response) => Ok(NodeAnswer { asked, response: *response, witness: Witness::default() }),
+            PeerResponse::WitnessedQuery(response, witness) => Ok(NodeAnswer { asked, response: *response, witness }),
             PeerResponse::Call(_) | PeerResponse::Changes(_) | PeerResponse::Offer(_) | PeerResponse::FreeSteps(_) => {
                 Err(Unavailable(format!("node {node} does not answer queries")))
             }
         }
     }
 
-    pub(crate) async fn answer_query(&self, GroupsQuery { groups, query }: GroupsQuery) -> QueryResponse {
+    /// Answers a node below feature level 7. It takes the first number of shards that it gets, so that must be the catalog's.
+    pub(crate) async fn answer_earlier_query(&self, query: GroupsQuery) -> QueryResponse {
+        let has_asked_catalog = query.groups.contains(&GroupId::Catalog);
+        let mut response = self.answer_query(query, &Witness::default()).await;
+        if !has_asked_catalog || response.unanswered.contains_key(&GroupId::Catalog) {
+            response.shards = None;
+        }
+        response
+    }
+
+    pub(crate) async fn answer_query(
+        &self,
+        GroupsQuery { groups, query }: GroupsQuery,
+        witness: &Witness,
+    ) -> QueryResponse {
         let query = Arc::new(query);
         // A group without a majority must not delay the others of a list.
         let limit = if is_list(&query) { GROUP_LIST_LIMIT } else { QUERY_LIMIT };
         let answers = join_all(groups.into_iter().map(async |group| match self.groups.leader(group) {
             Leader::Here => {
-                let answer = tokio::time::timeout(limit, self.answer_for_group(group, &query)).await;
+                let answer = tokio::time::timeout(limit, self.answer_for_group(group, &query, witness)).await;
                 (group, answer.map_or(Err(None), |answer| answer.map_err(|_| None)))
             }
             Leader::Node(node) => (group, Err(Some(node))),
@@ -145,8 +190,10 @@ impl Api {
         let (answers, mut response) = (answers.await, QueryResponse::default());
         for (group, answer) in answers {
             match answer {
-                Ok(GroupAnswer::Answer(answer)) => response.answers.push(answer),
-                Ok(GroupAnswer::Shards(shards)) => response.shards = Some(shards),
+                Ok(GroupAnswer { answer, shards }) => {
+                    response.answers.extend(answer);
+                    response.shards = response.shards.max(shards);
+                }
                 Err(leader) => drop(response.unanswered.insert(group, leader)),
             }
         }
@@ -154,10 +201,15 @@ impl Api {
         response
     }
 
-    async fn answer_for_group(&self, group: GroupId, query: &Arc<Query>) -> Result<GroupAnswer, Refusal> {
+    async fn answer_for_group(
+        &self,
+        group: GroupId,
+        query: &Arc<Query>,
+        witness: &Witness,
+    ) -> Result<GroupAnswer, Refusal> {
         if group == GroupId::Catalog {
             let shards = self.read(group, |state| catalog::shards(state)).await?;
-            return Ok(GroupAnswer::Shards(shards.unwrap_or_else(|| self.groups.shards().total)));
+            return Ok(GroupAnswer { answer: None, shards: shards.or(Some(self.groups.shards().total)) });
         }
         let mut has_due_timers = false;
         let is_recount = matches!(&**query, Query::Counters(query) if matches!(**query, CounterQuery::Recount(_)));
@@ -174,14 +226,15 @@ impl Api {
                 self.start_reindex(group).await?;
             }
             let state;
-            (state, has_due_timers) = self.state_for_list(group).await?;
+            (state, has_due_timers) = self.state_for_list(group, witness).await?;
             state
         } else if matches!(**query, Query::Usage { .. }) {
             // The leader has counted all runs. It need not ask other nodes whether it still leads.
             self.groups.state_with_own_writes(group).await?
         } else {
-            self.groups.state(group).await?
+            self.groups.state_with_witness(group, witness).await?
         };
+        let shards = homes_row(&state).map_err(|e| storage_error(&e))?.map(|row| row.homes.to);
         if lacks_reader(&state, query).map_err(|e| storage_error(&e))? {
             return Err(retry("the query names no reader"));
         }
@@ -190,7 +243,7 @@ impl Api {
         let answer = if has_due_timers { due_timers::answer } else { answer };
         let read = move || answer(&state, &definitions, state.at, &shared_query);
         let answer = if is_heavy(query) { run_blocking(read).await? } else { read() };
-        answer.map(GroupAnswer::Answer).map_err(|e| storage_error(&e))
+        Ok(GroupAnswer { answer: Some(answer.map_err(|e| storage_error(&e))?), shards })
     }
 
     /// The state of a shard after its due timers have fired, or only those of `run`. A view must not show, for example,
@@ -207,9 +260,10 @@ impl Api {
     }
 }
 
-enum GroupAnswer {
-    Answer(QueryAnswer),
-    Shards(u16),
+struct GroupAnswer {
+    /// The catalog has no answer besides the number of shards.
+    answer: Option<QueryAnswer>,
+    shards: Option<u16>,
 }
 
 fn without_reader(query: &Query) -> &Query {

@@ -286,5 +286,15 @@ fn api_messages_of_each_feature_level_keep_their_form() {
     ] {
         messages.push(sample("response", name, codec::encode(&PeerResponse::Call(response))));
     }
+    let witness = quorate_raft::groups::Witness { node: 2, terms: [(GroupId::Shard(1), 7)].into() };
+    let query = GroupsQuery { groups: vec![GroupId::Shard(1)], query: Query::Clock };
+    let request = PeerRequest::WitnessedQuery(Box::new(query), witness.clone());
+    messages.push(sample("witnessed", "query", codec::encode(&request)));
+    let list = WorkList { caller: caller("a1"), process: None };
+    let request = FreeStepsRequest { list, shards: vec![1], question: Question::Offer(7) };
+    let request = PeerRequest::WitnessedFreeSteps(Box::new(request), witness.clone());
+    messages.push(sample("witnessed", "free-steps", codec::encode(&request)));
+    let response = PeerResponse::WitnessedQuery(Box::default(), witness);
+    messages.push(sample("witnessed", "answer", codec::encode(&response)));
     check_messages("api-messages", &messages);
 }

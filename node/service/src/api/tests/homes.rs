@@ -163,6 +163,21 @@ fn new_runs_and_files_use_all_shards() {
     assert_eq!((runs.len(), files.len()), (6, 6));
 }
 
+/// The list comes from a node that has not heard of the added shards. Only the old shard can tell it.
+#[test]
+fn a_list_finds_the_runs_of_added_shards_wherever_a_move_is_interrupted() {
+    for proposals in [0, 1, 4, 8, 10, 14, usize::MAX] {
+        let server = with_one_shard();
+        let has_ended = grow(&server, proposals);
+        let start = |n| text(&server.ok("a1", "start_run", &start(&format!("s{n}"))), "run.id");
+        let runs: Vec<_> = (0..12).map(start).collect();
+        assert!(!has_ended || runs.iter().any(|run| run.parse::<RunId>().unwrap().0.shard > 0));
+        server.groups.total.store(1, Relaxed);
+        let list = agentprocess::json::canonical(&server.ok("olga", "list_runs", "{}"));
+        assert!(runs.iter().all(|run| list.contains(run)), "after {proposals} proposals: {list}");
+    }
+}
+
 /// Shard 0 was the only one at first.
 #[test]
 fn a_lost_shard_stops_only_its_share_of_writes() {

@@ -8,7 +8,7 @@ use agentprocess::json::Value;
 use quorate_proto::shard::{Action, ShardCommand, Write};
 use quorate_proto::take::{StepFilter, Take};
 use quorate_proto::{Attempt, Command, GroupId, Outcome, Reply, RequestIdStatus, RequestReply, RunId};
-use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable, async_trait, new_run_shard};
+use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable, async_trait};
 use quorate_raft::memory::MemoryGroups;
 use quorate_statemachine::shard::keys::Key;
 use tokio::time::{Instant, sleep};
@@ -120,8 +120,7 @@ fn a_submission_leaves_its_shard_for_older_work() {
     let run = start(&server, "two", "s", "live");
     let first = take(&server, "t", "");
     let shard = |run: &str| run.parse::<RunId>().unwrap().0.shard;
-    let request =
-        (0..100).map(|n| format!("e{n}")).find(|id| new_run_shard("demo", id, server.groups.shards()) != shard(&run));
+    let request = (0..100).map(|n| format!("e{n}")).find(|id| server.api.home_of("demo", id) != shard(&run));
     let other = start(&server, "two", &request.unwrap(), "live");
     server.clock.advance(agentprocess::time::Span(2000));
     assert!(is_empty(&submit(&server, &first, "w", r#","take":{"processes":["two"]}"#)));

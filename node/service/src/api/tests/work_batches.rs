@@ -106,7 +106,7 @@ fn shard_of(run: &str) -> u16 {
 }
 
 async fn start(server: &TestServer, shard: u16, name: &str) -> String {
-    let in_shard = |id: &String| quorate_raft::groups::new_run_shard("demo", id, server.groups.shards()) == shard;
+    let in_shard = |id: &String| server.api.home_of("demo", id) == shard;
     let id = (0..1000).map(|n| format!("{name}{n}")).find(in_shard).unwrap();
     let arguments = format!(r#"{{"process":"p","inputs":{{}},"requestId":"{id}"}}"#);
     text(&call(server, "mira", "start_run", &arguments).await, "data.run.id")

@@ -93,7 +93,8 @@ impl Api {
                     PeerResponse::Call(_)
                     | PeerResponse::Query(_)
                     | PeerResponse::Offer(_)
-                    | PeerResponse::FreeSteps(_) => {
+                    | PeerResponse::FreeSteps(_)
+                    | PeerResponse::WitnessedQuery(..) => {
                         Err(Unavailable(format!("node {node} sent an unexpected response")))
                     }
                 }

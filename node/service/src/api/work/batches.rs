@@ -13,7 +13,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use quorate_env::backoff::Backoff;
 use quorate_proto::{FeatureLevels, GroupId, WorkKey, codec};
-use quorate_raft::groups::Leader;
+use quorate_raft::groups::{Leader, Witness};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
@@ -197,8 +197,15 @@ impl Api {
         let group = GroupId::Shard(*shards.first()?);
         let request = FreeStepsRequest { list: list.clone(), shards, question };
         let asked = async {
-            let Leader::Node(node) = self.groups.leader(group) else { return self.answer_free_steps(&request).await };
-            let response = self.ask_peer(node, group, codec::encode(&PeerRequest::FreeSteps(Box::new(request)))).await;
+            let Leader::Node(node) = self.groups.leader(group) else {
+                return self.answer_free_steps(&request, &Witness::default()).await;
+            };
+            let request = if self.has_witnesses() {
+                PeerRequest::WitnessedFreeSteps(Box::new(request), self.groups.witness(node))
+            } else {
+                PeerRequest::FreeSteps(Box::new(request))
+            };
+            let response = self.ask_peer(node, group, codec::encode(&request)).await;
             if let Ok(PeerResponse::FreeSteps(found)) = response { found } else { None }
         };
         timeout(ASK_LIMIT, Box::pin(asked)).await.ok()?

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::select_all;
 use quorate_proto::{CallerKind, GroupId, WorkKey, WorkListItem};
-use quorate_raft::groups::{GroupState, Leader};
+use quorate_raft::groups::{GroupState, Leader, Witness};
 use quorate_statemachine::shard::work::{list_item, work_keys};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep_until, timeout};
@@ -57,7 +57,7 @@ pub(crate) struct OfferedStep {
 
 impl Api {
     /// Answers a request for free steps. `None` if this node cannot answer for one of the shards: the ordinary list then handles the cause.
-    pub(crate) async fn answer_free_steps(&self, request: &FreeStepsRequest) -> Option<FreeSteps> {
+    pub(crate) async fn answer_free_steps(&self, request: &FreeStepsRequest, witness: &Witness) -> Option<FreeSteps> {
         let FreeStepsRequest { list, shards, question } = request;
         let groups: Vec<_> = shards.iter().copied().map(GroupId::Shard).collect();
         let first = *groups.first()?;
@@ -65,7 +65,7 @@ impl Api {
             return None;
         }
         if let Question::Offer(count) = question {
-            return self.offer_free_steps(list, first, usize::from(*count)).await;
+            return self.offer_free_steps(list, first, usize::from(*count), witness).await;
         }
         let start = Instant::now();
         let deadline = start + WAIT_MAX;
@@ -92,8 +92,15 @@ impl Api {
         }
     }
 
-    async fn offer_free_steps(&self, list: &WorkList, shard: GroupId, count: usize) -> Option<FreeSteps> {
-        let (state, _) = self.state_for_list(shard).await.ok().filter(|(_, has_due_timers)| !has_due_timers)?;
+    async fn offer_free_steps(
+        &self,
+        list: &WorkList,
+        shard: GroupId,
+        count: usize,
+        witness: &Witness,
+    ) -> Option<FreeSteps> {
+        let (state, _) =
+            self.state_for_list(shard, witness).await.ok().filter(|(_, has_due_timers)| !has_due_timers)?;
         let (free, has_steps) = self.free_keys(&state, list, count + 1)?;
         let (mut found, mut bytes) = (FreeSteps { has_steps, ..FreeSteps::default() }, 0);
         for key in free {

@@ -11,7 +11,7 @@ use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::schedules::{ScheduleCommand, ScheduleId, TimeOutcome};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Code, Command, GroupId, Refusal, Reply};
-use quorate_raft::groups::{GroupState, new_run_shard};
+use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::schedules::{self, ScheduleRow};
 use quorate_statemachine::catalog::{bindings, read};
 use quorate_statemachine::shard::request_ids::scheduled::STARTED_BEFORE;
@@ -55,7 +55,7 @@ pub(crate) fn bound_schedule(catalog: &GroupState, id: &ScheduleId) -> Result<Sc
 
 pub(crate) fn shard_of(api: &Api, row: &ScheduleRow) -> u16 {
     let ScheduleId { org, process, name } = &row.id;
-    let by_name = || new_run_shard(org, &format!("{process}/{name}"), api.groups().shards());
+    let by_name = || api.home_of(org, &format!("{process}/{name}"));
     row.shard.unwrap_or_else(by_name)
 }
 
