@@ -47,6 +47,7 @@ fn assert_valid(place: &str, file: &str) {
 fn examples_in_the_documentation_are_valid() {
     for (place, at_least) in [
         ("README.md", 1),
+        ("docs/concepts/processes.md", 1),
         ("docs/start/first-process.md", 1),
         ("docs/reference/process.md", 24),
         ("skills/agentprocess/references/writing.md", 1),

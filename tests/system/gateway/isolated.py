@@ -26,7 +26,7 @@ def install(proof: str) -> None:
         "assistants": [HERE / "assistants", HERE / "servers"],
         "gateway_conformance": [HERE / "hosted", SUITE],
         "gateway_login": [HERE / "hosted"],
-        "gateway_readme": [HERE / "assistants", HERE / "servers"],
+        "gateway_guide": [HERE / "assistants", HERE / "servers"],
     }
     for source in sources[proof]:
         install_node(source)

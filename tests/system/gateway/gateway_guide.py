@@ -1,6 +1,6 @@
-"""Runs the README's commands for the gateway as they are, in a project whose file server has ".", with Claude Code.
+"""Runs the commands of docs/start/agent-approvals.md in a project whose file server has ".", with Claude Code.
 
-gateway_readme.py BINARY
+gateway_guide.py BINARY
 """
 
 import base64
@@ -75,12 +75,13 @@ class User:
 
 def main() -> None:
     demand_isolation()
-    section = (ROOT / "README.md").read_text().split("## For your agent")[1].split("\n## ")[0]
-    first_terminal, second_terminal = re.findall(r"```shell\n(.*?)```", section, re.DOTALL)
-    with tempfile.TemporaryDirectory(prefix="quorate-readme-", ignore_cleanup_errors=True) as home:
+    guide = (ROOT / "docs/start/agent-approvals.md").read_text()
+    [first_terminal] = re.findall(r"```shell\n(.*?)```", guide, re.DOTALL)
+    second_terminal = "".join(re.findall(r"```sh\n((?:TOKEN=|claude ).*?)```", guide, re.DOTALL))
+    with tempfile.TemporaryDirectory(prefix="quorate-guide-", ignore_cleanup_errors=True) as home:
         user = User(Path(sys.argv[1]), Path(home).resolve())
         printed = user.serve(first_terminal, user.home / ".quorate-dev")
-        assert first_terminal.splitlines()[-1] in printed, f"init must advise the README's command: {printed}"
+        assert first_terminal.splitlines()[-1] in printed, f"init must advise the guide's command: {printed}"
         assert "--ttl 30d" in printed and "tokens of the approvers" not in printed, printed
         # She removes the servers from her agent's file. The gateway reads its own file again at each new session.
         (user.project / "mcp.json").write_text(json.dumps({"mcpServers": {}}))
@@ -91,7 +92,7 @@ def main() -> None:
 
         printed = user.serve("quorate dev --gateway tools.json --listen 127.0.0.1:0", user.project / ".quorate-dev")
         assert "tokens of the approvers" in printed, f"a data folder in the project needs a warning: {printed}"
-    print("ok: by the README, a write is held, approved and made, and the tool server reads none of our secrets")
+    print("ok: by the guide, a write waits, is approved and executed, and the tool server reads no secret")
 
 
 if __name__ == "__main__":
