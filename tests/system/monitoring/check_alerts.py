@@ -43,7 +43,9 @@ def missing_cases_and_runbooks() -> list[str]:
         if not any(alert in case.alerts and case.onset is onset for case in CASES)
     ]
     runbooks = (FOLDER / "../../docs/operators/runbooks.md").read_text()
-    sections = {title.lower().replace(" ", "-"): name for title, name in re.findall(r"## (.+)\n\n`(\w+)`", runbooks)}
+    headings = re.findall(r'(?:<a id="([\w-]+)"></a>\s+)?## (.+)\s+`(\w+)`', runbooks)
+    # A renamed section keeps its released anchor.
+    sections = {kept or title.lower().replace(" ", "-"): name for kept, title, name in headings}
     links = dict(re.findall(r"\balert: (\w+)(?:(?!alert:).)*runbooks\.md#([\w-]+)", rules, re.DOTALL))
     return missing + [f"{alert} has no runbook" for alert in alerts if sections.get(links.get(alert, "")) != alert]
 
