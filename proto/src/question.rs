@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use agentprocess::time::{Span, Timestamp};
+use quorate_views::View;
 use serde::{Deserialize, Serialize};
 
 use crate::actions::Show;
@@ -380,7 +381,7 @@ pub struct GivenAnswer {
 }
 
 /// What one person can answer to an open work item. It has names instead of values, so that a client can read the view of a newer server.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, View)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Offer {
     pub question: Vec<String>,
@@ -393,6 +394,7 @@ pub struct Offer {
     pub shows_calls: bool,
     /// Whether her return allows nothing. The limits then judge the call again.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[view(optional)]
     pub checks_again: bool,
 }
 

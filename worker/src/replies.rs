@@ -1,5 +1,6 @@
 //! Puts what became of a call into an MCP result, for an agent at a gateway or for a workflow.
 
+use quorate_views::envelope::RefusalView;
 use rmcp::model::{CallToolResult, ContentBlock};
 use serde_json::json;
 
@@ -7,6 +8,7 @@ use crate::answer::Failure;
 use crate::model;
 use crate::server::CallError;
 use crate::tools::{CallReply, CallResult, Outcome};
+use crate::views;
 
 pub fn text(text: impl Into<String>) -> CallToolResult {
     CallToolResult::success(vec![ContentBlock::text(text.into())])
@@ -28,7 +30,7 @@ pub fn without_step(reason: &str) -> String {
 
 /// Returns a `forbidden` envelope, for a tool of the protocol.
 pub fn forbidden(message: &str) -> CallToolResult {
-    CallToolResult::structured(json!({ "ok": false, "error": { "code": "forbidden", "message": message } }))
+    CallToolResult::structured(json!({ "ok": false, "error": views::to_value(RefusalView::new("forbidden", message)) }))
 }
 
 pub fn sentence(error: &CallError) -> String {

@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use agentprocess::json::DEPTH_MAX;
 use agentprocess::{Document, IssueList};
 use anyhow::{Context, anyhow, bail, ensure};
-use quorate_views::claim::ClaimedStep;
+use quorate_views::View as _;
+use quorate_views::claim::{ClaimAnswer, ClaimedStep};
+use quorate_views::run::Data;
 use quorate_views::work_item::Route;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -51,6 +53,10 @@ struct Sample {
     #[serde(rename = "expiresAt")]
     _expires_at: Value,
 }
+
+// A saved result of `claim` is a valid sample. So a new or renamed field of it must break this pattern, until `Sample` accepts it.
+const _: fn(ClaimAnswer) =
+    |ClaimAnswer { token: _, expires_at: _, mode: _, step: _, handoff: _, body: _, data: _, extensions: _ }| ();
 
 #[derive(Deserialize)]
 struct SampleFile {
@@ -103,7 +109,7 @@ fn read(file: &Path) -> anyhow::Result<Task> {
         version: sample.version.unwrap_or(1),
         mode: mode.clone(),
     };
-    let data = sample.data.map_or_else(|| RawValue::from_string(r#"{"inputs":{},"steps":{}}"#.into()), Ok)?;
+    let data = sample.data.map_or_else(|| RawValue::from_string(Data::default().into_json().to_string()), Ok)?;
     let Sample { step, handoff, body, extensions, .. } = sample;
     let step = serde_json::value::to_raw_value(&step)?;
     let known_extensions = views::lenient(&extensions);

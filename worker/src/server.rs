@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use prometheus_client::metrics::counter::Counter;
+use quorate_views::envelope::{EnvelopeView, RefusalView};
 use reqwest::header::{HeaderName, HeaderValue};
 use rmcp::model::{CallToolResult, SubscriptionFilter};
 use rmcp::transport::streamable_http_client::StreamableHttpClientTransportConfig;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -51,19 +51,11 @@ pub const COPY_REFUSAL: &str = "The cluster is a copy, and would repeat the call
 
 #[derive(Debug)]
 pub enum CallError {
-    Refused(Refusal),
+    Refused(RefusalView),
     /// HTTP 401 or 403 until the time limit.
     Unauthorized(String),
     /// No usable answer until the time limit. A write may have taken effect.
     Unavailable(String),
-}
-
-#[derive(Debug, Deserialize)]
-pub struct Refusal {
-    pub code: String,
-    pub message: String,
-    #[serde(default)]
-    pub issues: Vec<String>,
 }
 
 impl CallError {
@@ -191,7 +183,7 @@ impl Server {
                 Ok(Ok(Err(refusal))) => return Err(CallError::Refused(refusal)),
                 Ok(Err(error)) if has_status(&error, 413) => {
                     let message = "the request is too large for the server or its proxy".to_owned();
-                    return Err(CallError::Refused(Refusal { code: "too_large".into(), message, issues: Vec::new() }));
+                    return Err(CallError::Refused(RefusalView::new("too_large", message)));
                 }
                 Ok(Err(error)) => error,
                 Err(_) => anyhow!("no answer within {try_limit:.1?}"),
@@ -221,7 +213,7 @@ impl Server {
         node: usize,
         tool: &str,
         arguments: &Value,
-    ) -> anyhow::Result<Result<Box<RawValue>, Refusal>> {
+    ) -> anyhow::Result<Result<Box<RawValue>, RefusalView>> {
         let token = self.credentials.token().await?;
         let result =
             async { transport::call_tool(&self.session(node, &token).await?.mcp, tool, arguments).await }.await;
@@ -319,14 +311,9 @@ pub fn request_id(run: &str) -> String {
 }
 
 /// [`ExactClient`] has turned the structured content into a block of text.
-fn open_envelope(result: &CallToolResult) -> Option<Result<Box<RawValue>, Refusal>> {
-    #[derive(Deserialize)]
-    struct Envelope {
-        data: Option<Box<RawValue>>,
-        error: Option<Refusal>,
-    }
+fn open_envelope(result: &CallToolResult) -> Option<Result<Box<RawValue>, RefusalView>> {
     let open = |text: &str| {
-        let envelope: Envelope = serde_json::from_str(text).ok()?;
+        let envelope: EnvelopeView<_> = serde_json::from_str(text).ok()?;
         envelope.error.map(Err).or(envelope.data.map(Ok))
     };
     result.content.iter().find_map(|block| open(&block.as_text()?.text))

@@ -4,13 +4,17 @@
 //! judge a file of any release, and a forged one.
 
 mod audit_entry;
+mod backtest;
 mod call;
+mod notice;
 mod restored;
 mod rules;
 mod timeline;
 
 pub use audit_entry::*;
+pub use backtest::*;
 pub use call::*;
+pub use notice::*;
 pub use quorate_views::amendment::*;
 pub use quorate_views::objection::*;
 pub use quorate_views::work_item::Assignee;

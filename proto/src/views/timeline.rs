@@ -201,7 +201,7 @@ pub enum EventKind {
         steps: Vec<String>,
         branches: Vec<String>,
     },
-    #[view(default)]
+    #[view(default, keys)]
     ToolDescribed {
         tool: String,
         definition: Object,

@@ -28,7 +28,7 @@ pub struct Replacement {
 }
 
 #[derive(Clone, Debug, Default, View)]
-#[view(default, lenient)]
+#[view(default, lenient, keys)]
 pub struct Correction {
     /// The old number of the action.
     pub action: u64,

@@ -34,7 +34,7 @@
 //! | On a struct | Effect |
 //! |---|---|
 //! | `#[view(lenient)]` | Implements [`Lenient`], for a reader that must judge any JSON. An enum with a tag can have it, too. |
-//! | `#[view(keys)]` | Declares a constant with the key of each field, such as `Step::STEP_ID`, for code that edits JSON in place. |
+//! | `#[view(keys)]` | Declares a constant with the key of each field, such as `Step::STEP_ID`, for code that edits JSON in place. A variant can have it, too. |
 //! | `#[view(snake_case)]` | Keeps the names of the fields as they are. |
 //!
 //! An enum is a string: the name of its variant in snake case. With `#[view(tag = "kind")]`, it is an object whose field `kind` has
@@ -49,6 +49,7 @@ pub mod amendment;
 pub mod call_reply;
 pub mod claim;
 mod codec;
+pub mod envelope;
 pub mod held_call;
 pub mod input_file;
 pub mod objection;

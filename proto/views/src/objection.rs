@@ -40,7 +40,7 @@ pub enum ObjectionKind {
 
 /// What a check has found: why actions need an approval, or break their rule. Only a comparison has more than the last two fields.
 #[derive(Clone, Debug, Default, View)]
-#[view(optional, lenient)]
+#[view(optional, lenient, keys)]
 pub struct Reason {
     pub tool: Option<String>,
     pub pointer: Option<String>,

@@ -48,6 +48,7 @@ pub struct Evidence {
 
 /// What a model said about submitted work.
 #[derive(Clone, Debug, View)]
+#[view(keys)]
 pub struct Verdict {
     /// The worst result of its questions, or `error`.
     #[view(default)]
@@ -65,6 +66,7 @@ pub struct Verdict {
 
 /// One question of a check, with the model's answer.
 #[derive(Clone, Debug, View)]
+#[view(keys)]
 pub struct CheckAnswer {
     pub ask: String,
     /// The kind of question: `yes_no`, `choice` or `rubric`.

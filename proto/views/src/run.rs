@@ -1,6 +1,7 @@
 //! A run with its data, its steps and its open work items (§3). Times are RFC 3339 in one form, so that their texts have their order.
 
 use agentprocess::json::{Object, Value};
+use serde::Deserialize;
 
 use crate::record::Record;
 use crate::work_item::WorkItem;
@@ -94,6 +95,17 @@ pub struct ListedRun {
     /// A shard leaves out large inputs, and the node adds them.
     #[view(optional)]
     pub inputs: Option<Object>,
+}
+
+/// The answer of `send_event`. Commands read it in its serde form.
+#[derive(Clone, Debug, Deserialize, View)]
+#[serde(rename_all = "camelCase")]
+pub struct EventAnswer {
+    /// The run that got the event, if it was sent by key.
+    #[view(optional)]
+    pub run_id: Option<String>,
+    /// The step that has taken the event. `None` if the run holds it.
+    pub consumed_by: Option<String>,
 }
 
 impl Run {

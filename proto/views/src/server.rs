@@ -1,6 +1,7 @@
 //! What a server says about itself, its processes and its files.
 
 use agentprocess::json::{Number, Object, Value};
+use serde::{Deserialize, Serialize};
 
 use crate::{Raw, View};
 
@@ -30,9 +31,10 @@ pub struct Limits {
 }
 
 /// The answer of a tool that lists something.
-#[derive(Clone, Debug, View)]
+#[derive(Clone, Debug, Serialize, Deserialize, View)]
+#[serde(rename_all = "camelCase")]
 #[view(lenient)]
-pub struct ListAnswer<T: View> {
+pub struct ListAnswer<T> {
     pub items: Vec<T>,
     #[view(default)]
     pub next_cursor: Option<String>,

@@ -11,9 +11,11 @@ use anyhow::{Context, bail};
 use prometheus_client::metrics::counter::Counter;
 use quorate_views::Lenient;
 use quorate_views::call_reply::CheckedCall;
+use quorate_views::envelope::{DATA, EnvelopeView, RefusalView};
 use reqwest::header::{self, HeaderMap, HeaderValue};
 use reqwest::{Client, Response, StatusCode, Url};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::bytes::Bytes;
@@ -21,7 +23,7 @@ use uuid::Uuid;
 
 use crate::args::Connection;
 use crate::credentials::Credentials;
-use crate::server::{CallError, Refusal, own_profiles};
+use crate::server::{CallError, own_profiles};
 use crate::tools::ProgressSender;
 use crate::{exact, transport, views};
 
@@ -97,10 +99,10 @@ impl Cluster {
     ) -> Result<Value, CallError> {
         let params = json!({ "name": tool, "arguments": arguments });
         let mut envelope = self.request(agent, ("tools/call", &params), None, limit).await?["structuredContent"].take();
-        match Refusal::deserialize(&envelope["error"]) {
-            Ok(refusal) => Err(CallError::Refused(refusal)),
-            Err(_) if envelope["ok"] == true => Ok(envelope["data"].take()),
-            Err(_) => Err(CallError::Unavailable(format!("the result of {tool} is not one of the protocol"))),
+        match EnvelopeView::<IgnoredAny>::deserialize(&envelope) {
+            Ok(EnvelopeView { error: Some(refusal), .. }) => Err(CallError::Refused(refusal)),
+            Ok(EnvelopeView { ok: true, .. }) => Ok(envelope[DATA].take()),
+            Ok(_) | Err(_) => Err(CallError::Unavailable(format!("the result of {tool} is not one of the protocol"))),
         }
     }
 
@@ -165,12 +167,12 @@ impl Cluster {
         let json = HeaderValue::from_static("application/json");
         let headers = HeaderMap::from_iter([(header::CONTENT_TYPE, json.clone()), (header::ACCEPT, json)]);
         let response = self.post(node, agent, headers, query, body).await?;
-        let refused = |code: &str, message: &str| {
-            Ok(Err(CallError::Refused(Refusal { code: code.into(), message: message.into(), issues: Vec::new() })))
-        };
+        let refused = |code: &str, message: &str| Ok(Err(CallError::Refused(RefusalView::new(code, message))));
         let (status, challenge) = (response.status(), response.headers().get(header::WWW_AUTHENTICATE).cloned());
         let body = response.bytes().await?;
         let mut message: Value = exact::parse(&String::from_utf8_lossy(&body)).unwrap_or_default();
+        let envelope = EnvelopeView::<IgnoredAny>::deserialize(&message["result"]["structuredContent"]);
+        let refusal = envelope.ok().and_then(|envelope| envelope.error);
         match status {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
                 let text = String::from_utf8_lossy(&body).trim().to_owned();
@@ -179,9 +181,7 @@ impl Cluster {
                 Ok(Err(CallError::Unauthorized(reason)))
             }
             StatusCode::PAYLOAD_TOO_LARGE => refused("too_large", "The request is too large for the cluster."),
-            _ if message["result"]["structuredContent"]["error"]["code"] == "retry" => {
-                bail!("{}", message["result"]["structuredContent"]["error"]["message"].as_str().unwrap_or_default())
-            }
+            _ if let Some(retry) = refusal.filter(|refusal| refusal.code == "retry") => bail!("{}", retry.message),
             _ if message["result"].is_object() => Ok(Ok(message["result"].take())),
             _ => match message["error"]["message"].as_str().filter(|_| !status.is_server_error()) {
                 Some(text) => refused("invalid", text),

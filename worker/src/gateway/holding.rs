@@ -10,6 +10,7 @@ use std::time::{Duration, SystemTime};
 use futures_util::future::try_join_all;
 use quorate_views::Lenient;
 use quorate_views::call_reply::CheckedCall;
+use quorate_views::envelope::RefusalView;
 use quorate_views::held_call::HeldCallInputs;
 use quorate_views::run::ListedRun;
 use quorate_views::server::ListAnswer;
@@ -23,7 +24,7 @@ use super::held_call::{DONE, HeldCall, Repeat, SECOND_TIME, State};
 use super::history::{History, Listed};
 use super::session_log::SessionLog;
 use super::sessions::Session;
-use crate::server::{CallError, Refusal};
+use crate::server::CallError;
 use crate::tools::Tool;
 use crate::views;
 
@@ -61,7 +62,7 @@ enum RequestKind {
 }
 
 pub fn refusal(code: &str, message: String) -> CallError {
-    CallError::Refused(Refusal { code: code.to_owned(), message, issues: Vec::new() })
+    CallError::Refused(RefusalView::new(code, message))
 }
 
 /// Whether two equal values have their keys in another order. That can matter, as for the fields of an index.

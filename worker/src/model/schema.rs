@@ -4,6 +4,8 @@
 //! and the reason comes before the route.
 
 use agentprocess::json::{self, Object, Value};
+use quorate_views::claim::ClaimedStep;
+use quorate_views::work_item::Route;
 
 /// Maximum nesting depth of a schema. It is deeper than the declaration of a step can be.
 const DEPTH_MAX: usize = 200;
@@ -35,13 +37,13 @@ fn answer(step: &Value) -> Object {
         list.set("minItems", 1u64).set("items", items);
         list
     };
-    let declared = get(step, "output").and_then(Value::as_object).into_iter().flat_map(Object::iter);
+    let declared = get(step, ClaimedStep::OUTPUT).and_then(Value::as_object).into_iter().flat_map(Object::iter);
     let is_required = |declared| get(declared, "optional").and_then(Value::as_bool) != Some(true);
     let output = object(declared.map(|(name, declared)| (name, field(declared), is_required(declared))));
     let summary = text("What you did, found and left undone. At most 2000 characters.");
     let mut result = vec![("output", output, true), ("summary", summary, true)];
 
-    let evidence = get(step, "evidence").and_then(Value::as_array).unwrap_or_default();
+    let evidence = get(step, ClaimedStep::EVIDENCE).and_then(Value::as_array).unwrap_or_default();
     let needs = |kind: &str| evidence.iter().any(|needed| needed.as_str() == Some(kind));
     if needs("file") {
         let file = object([("name", text("Such as report.md"), true), ("text", text("The whole content"), true)]);
@@ -50,9 +52,9 @@ fn answer(step: &Value) -> Object {
     if needs("link") {
         result.push(("links", list(text("A URL or document number")), true));
     }
-    if let Some(routes) = get(step, "next").and_then(Value::as_array) {
+    if let Some(routes) = get(step, ClaimedStep::NEXT).and_then(Value::as_array) {
         let mut targets = Vec::new();
-        for target in routes.iter().map(|route| get(route, "to").unwrap_or(route)) {
+        for target in routes.iter().map(|route| get(route, Route::TO).unwrap_or(route)) {
             if !targets.contains(target) {
                 targets.push(target.clone());
             }

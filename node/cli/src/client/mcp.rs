@@ -5,10 +5,12 @@ use std::time::{Duration, Instant};
 use agentprocess::json::Object;
 use anyhow::{Context, bail};
 use quorate_http::http::bearer::{PROFILES_HEADER, SEEN_HEADER};
-use quorate_model::admin::{ErrorBody, ErrorDetails};
+use quorate_model::admin::ErrorBody;
+use quorate_views::envelope::EnvelopeView;
+use quorate_views::server::ListAnswer;
 use reqwest::{Client as Http, RequestBuilder, Response, StatusCode};
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::connection::Token;
@@ -35,31 +37,25 @@ pub struct Mcp {
 }
 
 /// A part of a list.
-#[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Page {
-    items: Vec<Box<RawValue>>,
-    /// The cursor of the next page, if there is one.
-    next_cursor: Option<String>,
-}
+pub struct Page(ListAnswer<Box<RawValue>>);
 
 impl Page {
     pub fn is_empty(&self) -> bool {
-        self.items.is_empty()
+        self.0.items.is_empty()
     }
 
     pub fn read_items<T: DeserializeOwned>(&self) -> anyhow::Result<Vec<T>> {
-        self.items.iter().map(|item| read(item)).collect()
+        self.0.items.iter().map(|item| read(item)).collect()
     }
 
     /// Prints the list as JSON with `--json`, or else as a table.
     pub fn print<T: DeserializeOwned>(&self, json: bool, text: impl FnOnce(Vec<T>) -> String) -> anyhow::Result<()> {
         if json {
-            println!("{}", serde_json::to_string(self)?);
+            println!("{}", serde_json::to_string(&self.0)?);
             return Ok(());
         }
         println!("{}", text(self.read_items()?));
-        if self.next_cursor.is_some() {
+        if self.0.next_cursor.is_some() {
             eprintln!("There are more. To see them, set a higher --limit.");
         }
         Ok(())
@@ -80,13 +76,7 @@ struct RpcError {
 #[derive(Deserialize)]
 struct CallResult {
     #[serde(rename = "structuredContent")]
-    envelope: Envelope,
-}
-
-#[derive(Deserialize)]
-struct Envelope {
-    data: Option<Box<RawValue>>,
-    error: Option<ErrorDetails>,
+    envelope: EnvelopeView<Box<RawValue>>,
 }
 
 impl Mcp {
@@ -132,18 +122,18 @@ impl Mcp {
 
     /// Fetches at most `limit` items of a list.
     pub async fn list(&self, tool: &str, filter: &Object, limit: u64) -> anyhow::Result<Page> {
-        let mut all = Page { items: Vec::new(), next_cursor: None };
+        let mut all = ListAnswer { items: Vec::new(), next_cursor: None };
         loop {
             let mut arguments = filter.clone();
             arguments.set("limit", (limit - all.items.len() as u64).min(PAGE_ITEMS_MAX));
             if let Some(cursor) = all.next_cursor.take() {
                 arguments.set("cursor", cursor);
             }
-            let page: Page = read(&self.call(tool, arguments).await?)?;
+            let page: ListAnswer<_> = read(&self.call(tool, arguments).await?)?;
             all.items.extend(page.items);
             all.next_cursor = page.next_cursor;
             if all.next_cursor.is_none() || all.items.len() as u64 >= limit {
-                return Ok(all);
+                return Ok(Page(all));
             }
         }
     }
@@ -193,9 +183,11 @@ impl Mcp {
             (None, error) => bail!("{} refused the call: {}", self.url, error.map_or_else(String::new, |e| e.message)),
         };
         match envelope {
-            Envelope { data: Some(data), .. } => Ok(data),
-            Envelope { error: Some(error), .. } => Err(print_error_body(&ErrorBody { error }, self.json)),
-            Envelope { .. } => bail!("unexpected response; do the server and this command have the same version?"),
+            EnvelopeView { data: Some(data), .. } => Ok(data),
+            EnvelopeView { error: Some(error), .. } => {
+                Err(print_error_body(&ErrorBody { error: error.into() }, self.json))
+            }
+            EnvelopeView { .. } => bail!("unexpected response; do the server and this command have the same version?"),
         }
     }
 

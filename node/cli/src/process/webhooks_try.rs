@@ -3,7 +3,7 @@
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Object;
 use agentprocess::{IssueList, Process};
 use anyhow::{Context as _, ensure};
 use clap::Args;
@@ -12,6 +12,7 @@ use quorate_proto::bindings::{InboundAction, InboundWebhook};
 use quorate_proto::inbound::InboundMode;
 use quorate_service::api::webhooks::{BODY_BYTES_MAX, check_signature};
 use quorate_statemachine::shard::run_keys::{key_of, look_alike};
+use quorate_views::{Raw, View};
 
 use super::bindings::{FILE_NAME, read_bindings, read_offline};
 use super::file::ProcessFile;
@@ -65,29 +66,26 @@ impl Try {
         let request =
             self.signature(webhook, &headers, &body)?.map(|()| inbound::read(webhook, inputs, &headers, &body));
         let results = match request {
-            Err(why) => vec![outcome("unverified", None, why)],
-            Ok(Request::Challenge(text)) => vec![outcome("challenge", None, format!("Echoes {text}"))],
+            Err(why) => vec![outcome(Outcome::Unverified, None, why)],
+            Ok(Request::Challenge(text)) => vec![outcome(Outcome::Challenge, None, format!("Echoes {text}"))],
             Ok(Request::One(delivery)) => vec![judge(delivery)],
             Ok(Request::Several(deliveries)) => deliveries.into_iter().map(judge).collect(),
         };
-        let text = |result: &Object, name: &str| result.get(name).and_then(Value::as_str).map(line).unwrap_or_default();
-        let is_refused =
-            results.iter().any(|result| ["refused", "unverified"].contains(&text(result, "result").as_str()));
+        let is_refused = results.iter().any(|tried| matches!(tried.result, Outcome::Refused | Outcome::Unverified));
         if json {
             let mut all = Object::new();
             all.set("signatureChecked", self.secret_file.is_some());
-            all.set("results", results.into_iter().map(Value::from).collect::<Vec<_>>());
+            all.set("results", results.into_json());
             println!("{all}");
         } else {
-            for result in &results {
+            for TriedDelivery { result, id, reason, fields, note } in results {
                 let id =
-                    Some(text(result, "id")).filter(|id| !id.is_empty()).map(|id| format!(" {id}")).unwrap_or_default();
-                println!("{}{id}: {}", text(result, "result"), text(result, "reason"));
-                for (name, value) in result.get("fields").and_then(Value::as_object).into_iter().flat_map(Object::iter)
-                {
+                    id.as_deref().map(line).filter(|id| !id.is_empty()).map(|id| format!(" {id}")).unwrap_or_default();
+                println!("{}{id}: {}", result.as_str(), line(&reason));
+                for (name, value) in fields.iter().flat_map(Object::iter) {
                     println!("  {}", line(&format!("{name}: {value}")));
                 }
-                if let Some(note) = result.get("note").and_then(Value::as_str) {
+                if let Some(note) = note.as_str() {
                     println!("  {}", line(note));
                 }
             }
@@ -111,24 +109,48 @@ impl Try {
     }
 }
 
-fn outcome(result: &str, id: Option<String>, reason: String) -> Object {
-    let mut outcome = Object::new();
-    outcome.set("result", result).set("id", id).set("reason", reason);
-    outcome
+#[derive(Clone, Copy, View)]
+enum Outcome {
+    Accepted,
+    Ignored,
+    Refused,
+    Unverified,
+    Challenge,
 }
 
-fn judge(Delivery { id, wish }: Delivery, webhook: &InboundWebhook, process: &Process, key: Option<&str>) -> Object {
+#[derive(View)]
+struct TriedDelivery {
+    result: Outcome,
+    id: Option<String>,
+    reason: String,
+    /// Only an accepted delivery has this field and the next one.
+    #[view(optional)]
+    fields: Option<Object>,
+    #[view(optional)]
+    note: Raw<Option<String>>,
+}
+
+fn outcome(result: Outcome, id: Option<String>, reason: String) -> TriedDelivery {
+    TriedDelivery { result, id, reason, fields: None, note: Raw::default() }
+}
+
+fn judge(
+    Delivery { id, wish }: Delivery,
+    webhook: &InboundWebhook,
+    process: &Process,
+    key: Option<&str>,
+) -> TriedDelivery {
     let (note, Content { fields, absent, target, is_test_only }) = match wish {
         Intent::Act(content) => (content.note(), content),
-        Intent::Ignored(reason) => return outcome("ignored", id, reason),
-        Intent::Invalid(refusal) => return outcome("refused", id, refusal.message),
+        Intent::Ignored(reason) => return outcome(Outcome::Ignored, id, reason),
+        Intent::Invalid(refusal) => return outcome(Outcome::Refused, id, refusal.message),
     };
     let action = match &webhook.action {
         InboundAction::EventByRun { name, .. } if is_test_only && webhook.modes.fixed != Some(InboundMode::Live) => {
             format!("Sends {name} to the run {target}, if that is a test run.")
         }
         _ if is_test_only && webhook.modes.fixed != Some(InboundMode::Test) => {
-            return outcome("ignored", id, inbound::TEST_IGNORED.to_owned());
+            return outcome(Outcome::Ignored, id, inbound::TEST_IGNORED.to_owned());
         }
         InboundAction::EventByKey { name, .. } => format!("Sends {name} to the open run with the key {target}."),
         InboundAction::EventByRun { name, .. } => format!("Sends {name} to the run {target}."),
@@ -139,7 +161,7 @@ fn judge(Delivery { id, wish }: Delivery, webhook: &InboundWebhook, process: &Pr
             issues.extend(key.and_then(|key| look_alike(key, &fields)));
             let key = key.and_then(|key| key_of(key, &fields).map_err(|issue| issues.push(issue)).ok()?);
             if !issues.is_empty() {
-                return outcome("refused", id, [issues, absent].concat().join("; "));
+                return outcome(Outcome::Refused, id, [issues, absent].concat().join("; "));
             }
             key.map_or_else(
                 || "Starts a run.".to_owned(),
@@ -147,9 +169,7 @@ fn judge(Delivery { id, wish }: Delivery, webhook: &InboundWebhook, process: &Pr
             )
         }
     };
-    let mut accepted = outcome("accepted", id, action);
-    accepted.set("fields", fields).set("note", note);
-    accepted
+    TriedDelivery { result: Outcome::Accepted, id, reason: action, fields: Some(fields), note: Raw::new(note) }
 }
 
 fn header(text: &str) -> Option<(String, String)> {

@@ -2,8 +2,8 @@
 
 use agentprocess::json::{self, Object, Value};
 use clap::Args;
+use quorate_views::run::EventAnswer;
 use reqwest::Method;
-use serde::Deserialize;
 
 use super::choice::RunChoice;
 use super::view::read_context;
@@ -19,14 +19,6 @@ pub(super) struct Event {
     /// Its data, such as '{"amount": 120}'
     #[arg(value_name = "JSON", value_parser = parse_object)]
     content: Option<Object>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Sent {
-    /// The run that got the event, only for an event sent by key.
-    run_id: Option<String>,
-    consumed_by: Option<String>,
 }
 
 fn parse_object(text: &str) -> Result<Object, &'static str> {
@@ -47,9 +39,9 @@ impl Event {
             arguments.set("runId", choice.run.as_str()).set("name", name.as_str()).set("data", data);
             mcp.change(Some(&choice.run), "send_event", arguments).await?
         };
-        let Sent { run_id, consumed_by } = read(&answer)?;
+        let EventAnswer { run_id, consumed_by } = read(&answer)?;
         let run = run_id.unwrap_or(choice.run);
-        mcp.print(&answer, |_: &Sent| match &consumed_by {
+        mcp.print(&answer, |_: &EventAnswer| match &consumed_by {
             Some(step) => println!("Step {} of run {run} has taken the event.", line(step)),
             None => println!("No step waits for {name} now, so run {run} holds it."),
         })?;

@@ -27,6 +27,15 @@ pub struct EvaluatorRequest {
     pub json: Object,
 }
 
+impl EvaluatorRequest {
+    pub const SUBMISSION: &str = "submission";
+
+    /// The work, with the fields of a step's record.
+    pub fn submission(&self) -> Option<&Object> {
+        self.json.get(Self::SUBMISSION)?.as_object()
+    }
+}
+
 /// The answers, one to each question.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Evaluated {

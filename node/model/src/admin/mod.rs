@@ -28,6 +28,7 @@ mod work;
 use std::collections::BTreeMap;
 
 use quorate_proto::Refusal;
+use quorate_views::envelope::RefusalView;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -74,6 +75,12 @@ pub struct ErrorDetails {
 impl From<Refusal> for ErrorDetails {
     fn from(Refusal { code, message, issues }: Refusal) -> Self {
         Self { code: code.as_str().to_owned(), message, issues }
+    }
+}
+
+impl From<RefusalView> for ErrorDetails {
+    fn from(RefusalView { code, message, issues }: RefusalView) -> Self {
+        Self { code, message, issues }
     }
 }
 

@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 
 use quorate_proto::views::Change;
 use quorate_views::View;
-use serde::Deserialize;
 
 /// The MCP resource `journal://RUN`, for commands. The node that sends it passes the changes on as JSON.
 #[derive(Clone, Debug, Default, View)]
-pub struct Journal<C: View = Change> {
+pub struct Journal<C = Change> {
     /// The latest changes, oldest first.
     pub changes: Vec<C>,
     /// Names with addresses, by identity id or address.
@@ -19,13 +18,4 @@ pub struct Journal<C: View = Change> {
 
 impl Journal {
     pub const SCHEME: &str = "journal://";
-}
-
-/// What a notice for people is about, besides its run and step.
-#[derive(Clone, Debug, Deserialize)]
-pub struct NoticeDetails {
-    /// Id of the work item. `None` for the step of an agent.
-    pub item: Option<String>,
-    /// The operator who reminds.
-    pub by: Option<String>,
 }

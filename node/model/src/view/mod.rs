@@ -34,7 +34,7 @@ pub use actions::Actions;
 pub use context::{ACTIONS_SCHEME, INPUTS_SCHEME, RunContext, own_part};
 pub use data::{RunData, StepData};
 pub use input_files::{FILE_INPUTS_SCHEME, InputFiles, with_file_names};
-pub use journal::{Journal, NoticeDetails};
+pub use journal::Journal;
 pub use locale::Locale;
 pub use quorate_proto::views::{Change, ClosedItem, Comment, Event, EventKind};
 pub use quorate_views::input_file::InputFile;

@@ -2,9 +2,12 @@
 
 use std::fmt::Write as _;
 
-use agentprocess::json::{self, Object, Value};
+use agentprocess::json::{Object, Value};
 use quorate_proto::{Code, Refusal};
 use quorate_statemachine::store::Fatal;
+use quorate_views::View;
+use quorate_views::envelope::{EnvelopeView, RefusalView};
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 
 pub use quorate_raft::groups::retry;
@@ -49,12 +52,10 @@ impl Envelope {
 
     /// Why the call was refused.
     pub fn refusal(&self) -> Option<Refusal> {
-        let answer = json::parse(self.text.as_bytes(), json::DEPTH_MAX).unwrap_or(Value::Null);
-        let error = answer.as_object().and_then(|answer| answer.get("error")?.as_object());
-        let message = error.and_then(|error| error.get("message")?.as_str()).unwrap_or_default();
-        let issues = error.and_then(|error| error.get("issues")?.as_array()).unwrap_or_default();
-        let issues = issues.iter().filter_map(|issue| issue.as_str().map(str::to_owned)).collect();
-        self.error_code.map(|code| Refusal::new(code, message).with_issues(issues))
+        let code = self.error_code?;
+        let error = serde_json::from_str::<EnvelopeView<IgnoredAny>>(&self.text).ok().and_then(|answer| answer.error);
+        let (message, issues) = error.map(|error| (error.message, error.issues)).unwrap_or_default();
+        Some(Refusal::new(code, message).with_issues(issues))
     }
 
     /// `ok` or the error code.
@@ -71,12 +72,9 @@ pub fn ok(data: &Value) -> Envelope {
 }
 
 pub fn refused(refusal: &Refusal) -> Envelope {
-    let mut error = Object::new();
-    error.set("code", refusal.code.as_str()).set("message", refusal.message.as_str());
-    if !refusal.issues.is_empty() {
-        error.set("issues", refusal.issues.iter().map(|i| i.as_str().into()).collect::<Vec<Value>>());
-    }
-    Envelope { text: format!(r#"{{"ok":false,"error":{error}}}"#), error_code: Some(refusal.code) }
+    let Refusal { code, message, issues } = refusal.clone();
+    let error = RefusalView { code: code.as_str().to_owned(), message, issues }.into_json();
+    Envelope { text: format!(r#"{{"ok":false,"error":{error}}}"#), error_code: Some(code) }
 }
 
 pub fn invalid(issues: Vec<String>) -> Refusal {
@@ -86,4 +84,10 @@ pub fn invalid(issues: Vec<String>) -> Refusal {
 /// Converts a failed read into `retry`, since another node may answer the repeated call.
 pub(crate) fn storage_error(e: &Fatal) -> Refusal {
     retry(&format!("storage: {e}"))
+}
+
+/// Reads an answer of the API.
+pub fn typed<T: DeserializeOwned>(object: &Object) -> Result<T, Refusal> {
+    serde_json::from_str(&object.to_string())
+        .map_err(|error| retry(&format!("unexpected answer of the shard: {error}")))
 }

@@ -5,6 +5,7 @@ use agentprocess::{Question, QuestionKind};
 use futures_util::future::{BoxFuture, ready};
 use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
 use quorate_proto::Answer;
+use quorate_views::record::Record;
 
 use super::{Endpoint, EvaluatorError};
 
@@ -21,8 +22,8 @@ enum ScriptedVerdict {
 
 impl Endpoint for Scripted {
     fn ask<'a>(&'a self, request: &'a EvaluatorRequest) -> BoxFuture<'a, Result<Evaluated, EvaluatorError>> {
-        let submission = request.json.get("submission").and_then(Value::as_object);
-        let summary = submission.and_then(|work| work.get("summary")).and_then(Value::as_str).unwrap_or_default();
+        let submission = request.submission();
+        let summary = submission.and_then(|work| work.get(Record::SUMMARY)).and_then(Value::as_str).unwrap_or_default();
         let wanted = if summary.contains("[fail]") {
             ScriptedVerdict::Fail
         } else if summary.contains("[unsure]") {

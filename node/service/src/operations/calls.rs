@@ -17,9 +17,8 @@ use quorate_statemachine::shard::actions::correction;
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::runs::check_reason;
-use super::search::typed;
 use super::take::item_id;
-use super::{Human, Inspector, OperationError, Operations, Owner};
+use super::{Human, Inspector, OperationError, Operations, Owner, typed};
 use crate::api::envelope::{invalid, retry};
 
 const NOTE_CHARS_MAX: usize = 1000;

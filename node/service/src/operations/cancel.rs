@@ -7,8 +7,7 @@ use quorate_proto::{Caller, Refusal, RunId};
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::refuse::{run_ended, run_not_found};
 
-use super::search::typed;
-use super::{OperationError, Operations, Owner};
+use super::{OperationError, Operations, Owner, typed};
 
 const RUNS_MAX: usize = 100;
 const REASON_BYTES_MAX: usize = 4096;

@@ -7,8 +7,7 @@ use quorate_proto::{FeatureLevels, RunId};
 use quorate_statemachine::shard::refuse::{claimed_by_another_holder, not_claimed, run_not_found};
 
 use super::runs::check_reason;
-use super::search::typed;
-use super::{OperationError, Operations, Owner};
+use super::{OperationError, Operations, Owner, typed};
 
 impl Operations {
     /// Makes a claimed step ready at once. The holder is not stopped, but can no longer submit.

@@ -19,8 +19,7 @@ use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::questions::table::Denial;
 use sha2::{Digest, Sha256};
 
-use super::search::typed;
-use super::{Inspector, OperationError, Operations, Owner};
+use super::{Inspector, OperationError, Operations, Owner, typed};
 use crate::api::envelope::retry;
 
 const GROUPS_MAX: usize = 200;

@@ -10,8 +10,7 @@ use quorate_statemachine::shard::read::is_assigned;
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::assignees::{invalid, known};
-use super::search::typed;
-use super::{OperationError, Operations};
+use super::{OperationError, Operations, typed};
 
 const ASSUMED: &str = "A token or key can make somebody a machine, or limit an agent. To include that, ask with it.";
 

@@ -68,6 +68,7 @@ use quorate_raft::groups::{GroupState, Unavailable};
 use quorate_statemachine::rights;
 use quorate_statemachine::store::Fatal;
 
+pub use crate::api::envelope::typed;
 pub use access::{
     Auditor, BackupStarter, Human, Inspector, OperatedBy, Operator, Owner, ProcessRole, Publisher, ServerOperator,
     StatusReader, Viewer, who,
@@ -81,7 +82,6 @@ pub use drafts::{DraftPreview, PROFILES, profiles};
 pub use error::OperationError;
 pub use people::NewComment;
 pub use restore_checklist::unknown_announcements;
-pub use search::typed;
 
 use crate::api::{Api, Names};
 use crate::backup::Stores;

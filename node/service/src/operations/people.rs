@@ -1,14 +1,15 @@
 //! What people do besides single decisions: they comment and ask, approve several items at once, and suggest drafts.
 
-use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
 use quorate_model::admin::FoundRun;
 use quorate_proto::catalog::{CatalogCommand, ChangeId, SuggestedBindings, SuggestedFiles};
 use quorate_proto::comment::{COMMENT_CHARS_MAX, Comment, Question};
 use quorate_proto::shard::{Action, Decide, Decision, Notification, ShardCommand};
+use quorate_proto::views::NoticeDetails;
 use quorate_proto::{Assigned, Code, Command, FeatureLevels, GroupId, RunId, ShardedId};
 use quorate_statemachine::catalog::suggestions::{self, Suggestion};
 use quorate_statemachine::shard::run::notices::Receivers;
+use quorate_views::View as _;
 
 use super::drafts::to_strings;
 use super::take::item_id;
@@ -119,11 +120,10 @@ impl Operations {
         if is_new {
             let Receivers { groups, people } =
                 Receivers::owners(&self.api.bindings(&org, &process).await?.rules.access);
-            let mut details = Object::new();
-            details.set("by", caller.person.as_deref().unwrap_or(&caller.id));
+            let details = NoticeDetails::by(caller).into_json();
             let (kind, at, step) = (DRAFT_SUGGESTED.to_owned(), Timestamp::default(), String::new());
             let run = RunId(ShardedId { shard: 0, random: [0; 10] });
-            let notice = Notification { kind, at, org, run, process, step, groups, people, details: details.into() };
+            let notice = Notification { kind, at, org, run, process, step, groups, people, details };
             self.api
                 .groups()
                 .propose(GroupId::Shard(0), Command::Shard(ShardCommand::Tell(Box::new(notice))))

@@ -1,17 +1,18 @@
 //! What happens before the rules of a process get weaker: its owners are told, and a protected process needs a second person.
 
-use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_model::admin::Applied;
 use quorate_model::bindings::{BindingsFile, changed_steps, weaker_rules};
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId, SetBindings};
 use quorate_proto::shard::{Notification, ShardCommand};
+use quorate_proto::views::NoticeDetails;
 use quorate_proto::{Caller, CallerKind, Code, Command, FeatureLevels, GroupId, Refusal, RunId, ShardedId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::bindings::{self, Proposal};
 use quorate_statemachine::catalog::read;
 use quorate_statemachine::rights;
 use quorate_statemachine::shard::run::notices::Receivers;
+use quorate_views::View as _;
 
 use super::bindings::PresentBindings;
 use super::{OperationError, Operations};
@@ -150,9 +151,11 @@ impl Operations {
         is_protected: bool,
     ) -> Result<(), OperationError> {
         let Receivers { groups, people } = Receivers::owners(&plan.before.bindings.rules.access);
-        let mut details = Object::new();
-        details.set("by", caller.person.as_deref().unwrap_or(&caller.id)).set("protected", is_protected);
-        details.set("weaker", plan.weaker.iter().cloned().map(Value::from).collect::<Vec<_>>());
+        let details = NoticeDetails {
+            protected: Some(is_protected),
+            weaker: Some(plan.weaker.clone()),
+            ..NoticeDetails::by(caller)
+        };
         let notice = Notification {
             kind: WEAKER_RULES.to_owned(),
             at: Timestamp::default(),
@@ -162,7 +165,7 @@ impl Operations {
             step: String::new(),
             groups,
             people,
-            details: details.into(),
+            details: details.into_json(),
         };
         self.api.groups().propose(GroupId::Shard(0), Command::Shard(ShardCommand::Tell(Box::new(notice)))).await??;
         Ok(())

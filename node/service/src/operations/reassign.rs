@@ -22,9 +22,8 @@ use tokio::time::{Instant, timeout};
 
 use super::assignees::{invalid, people};
 use super::runs::check_reason;
-use super::search::typed;
 use super::take::item_id;
-use super::{Human, OperationError, Operations};
+use super::{Human, OperationError, Operations, typed};
 use crate::api::envelope::retry;
 
 /// The number of items to read or to change at the same time.

@@ -15,8 +15,7 @@ use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::assignees::{invalid, known};
 use super::runs::check_reason;
-use super::search::typed;
-use super::{Inspector, OperationError, Operations, Operator, Owner};
+use super::{Inspector, OperationError, Operations, Operator, Owner, typed};
 
 const NAMES_AT_ONCE: usize = 1000;
 

@@ -8,8 +8,7 @@ use quorate_proto::catalog::ChangeId;
 use quorate_proto::{Caller, Code, Refusal, ReminderRefusal, RunId, WorkItemId};
 use quorate_statemachine::shard::refuse::run_not_found;
 
-use super::search::typed;
-use super::{OperationError, Operations, Operator, Owner};
+use super::{OperationError, Operations, Operator, Owner, typed};
 
 const REASON_BYTES_MAX: usize = 4096;
 const REMINDED_RUNS_MAX: usize = 1000;

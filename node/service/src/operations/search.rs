@@ -4,12 +4,10 @@ use agentprocess::json::Object;
 use quorate_model::admin::{FoundRun, RunPage, RunQuery, StuckCause, StuckRuns};
 use quorate_proto::{Refusal, RunId};
 use quorate_statemachine::shard::refuse::run_not_found;
-use serde::de::DeserializeOwned;
 
 use super::assignees::people;
-use super::{Inspector, OperationError, Operations};
+use super::{Inspector, OperationError, Operations, typed};
 use crate::api::Names;
-use crate::api::envelope::retry;
 
 const LIMIT: usize = 50;
 const LIMIT_MAX: usize = 100;
@@ -48,10 +46,4 @@ pub(super) fn run_page(runs: &[Object], next: Option<String>, names: &Names) -> 
     let items = runs.iter().map(typed).collect::<Result<Vec<FoundRun>, _>>()?;
     let people = people(items.iter().flat_map(FoundRun::people), |who| names.find(who));
     Ok(RunPage { items, next, people })
-}
-
-/// Reads an answer of the API.
-pub fn typed<T: DeserializeOwned>(object: &Object) -> Result<T, Refusal> {
-    serde_json::from_str(&object.to_string())
-        .map_err(|error| retry(&format!("unexpected answer of the shard: {error}")))
 }

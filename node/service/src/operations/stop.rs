@@ -7,8 +7,7 @@ use quorate_proto::shard::Action;
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::runs::check_reason;
-use super::search::typed;
-use super::{Human, OperationError, Operations, Owner};
+use super::{Human, OperationError, Operations, Owner, typed};
 
 impl Operations {
     /// Asks the operators to cancel a run. The shard checks that the caller has started it.

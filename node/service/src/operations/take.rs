@@ -5,8 +5,7 @@ use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
 use quorate_proto::{Code, FeatureLevels, Refusal, WorkItemId};
 
-use super::search::typed;
-use super::{Human, OperationError, Operations};
+use super::{Human, OperationError, Operations, typed};
 
 impl Operations {
     /// Makes the caller the only assignee of an item, or gives the item back to its group. The shard checks who may.

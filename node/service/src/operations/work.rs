@@ -6,8 +6,7 @@ use quorate_model::admin::{WORK_ITEMS_MAX, WaitingItem, WorkPage, WorkQuery};
 use quorate_proto::{Assigned, WorkFilter};
 
 use super::assignees::{invalid, known};
-use super::search::typed;
-use super::{Human, OperationError, Operations};
+use super::{Human, OperationError, Operations, typed};
 
 const LIMIT: usize = 100;
 

@@ -57,7 +57,7 @@ fn request() -> EvaluatorRequest {
     submission.set("output", Object::new()).set("evidence", Vec::<Value>::new()).set("summary", "Hello, world.");
     let mut json = Object::new();
     json.set("instructions", "Write a greeting.").set("body", "A test by quorate doctor.").set("data", Object::new());
-    json.set("submission", submission).set("questions", vec![Value::from(question)]);
+    json.set(EvaluatorRequest::SUBMISSION, submission).set("questions", vec![Value::from(question)]);
     let kind = QuestionKind::YesNo { pass: None, fail: None };
     EvaluatorRequest { questions: vec![Question { ask: QUESTION.to_owned(), kind }], json }
 }

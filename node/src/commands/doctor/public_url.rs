@@ -5,8 +5,11 @@ use std::time::Duration;
 use quorate_adapters::http_client::{client, client_trusting};
 use quorate_model::outcome::Outcome;
 use quorate_proto::released_texts::ServerRefusal;
+use quorate_views::envelope::EnvelopeView;
 use reqwest::header::{self, HeaderMap, HeaderName};
 use reqwest::{Client, RequestBuilder, Url};
+use serde::Deserialize as _;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::{Check, with_causes};
@@ -202,7 +205,8 @@ impl Response {
 
     /// Whether the server has answered `describe`.
     fn is_result(&self) -> bool {
-        self.status == 200 && self.json()["result"]["structuredContent"]["ok"] == true
+        let envelope = EnvelopeView::<IgnoredAny>::deserialize(&self.json()["result"]["structuredContent"]);
+        self.status == 200 && envelope.is_ok_and(|envelope| envelope.ok)
     }
 
     fn summary(&self) -> String {

@@ -11,6 +11,7 @@ use quorate_cli::output::suggestion::suggest;
 use quorate_model::admin::{ClusterStatus, Draft, RunPage, VersionPage};
 use quorate_proto::views::{Change, EventKind};
 use quorate_proto::{RunId, ShardedId};
+use quorate_views::run::{self, RunAnswer};
 use quorate_views::{Lenient, View};
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -58,7 +59,10 @@ impl<'a> TestRuns<'a> {
             let inputs = json!({ "drill": self.drill });
             let arguments = json!({ "process": NAME, "inputs": inputs, "mode": "test", "requestId": request });
             let started = self.call("start_run", &arguments).await?;
-            let id: RunId = started["run"]["id"].as_str().and_then(|id| id.parse().ok()).context("no id of a run")?;
+            let id: RunId = started[RunAnswer::RUN][run::Run::ID]
+                .as_str()
+                .and_then(|id| id.parse().ok())
+                .context("no id of a run")?;
             self.runs.push(Run { id: id.to_string(), shard: id.0.shard });
         }
         // The runs continue, and agents and people no longer see the process.

@@ -7,7 +7,10 @@ use quorate_adapters::http_client::{client_connecting_to, root_cause};
 use quorate_cli::client::connection::{Endpoints, base_url, read_authorities};
 use quorate_cli::client::{Client, TIMEOUT};
 use quorate_cli::output::terminal::line;
+use quorate_model::admin::ErrorBody;
+use quorate_views::envelope::EnvelopeView;
 use reqwest::{Client as Http, Method, RequestBuilder, StatusCode, Url};
+use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -36,13 +39,12 @@ impl CallError {
         matches!(self, Self::Refused { code, .. } if code == expected)
     }
 
-    /// `error`: the member `error` of an answer.
-    fn from_json(error: &Value) -> Option<Self> {
-        let (code, message) = (short(error["code"].as_str()?), short(error["message"].as_str()?));
-        Some(match code.as_str() {
+    fn new(code: &str, message: &str) -> Self {
+        let (code, message) = (short(code), short(message));
+        match code.as_str() {
             "retry" | "internal" => Self::Unknown(format!("{code}: {message}")),
             _ => Self::Refused { code, message },
-        })
+        }
     }
 }
 
@@ -93,11 +95,11 @@ impl Target {
         let request = node.http.post(&node.mcp_url).header("accept", "application/json, text/event-stream");
         let (status, text) = self.send(request.json(&call).timeout(CALL_TIMEOUT)).await?;
         let answer: Value = serde_json::from_str(&text).unwrap_or_default();
-        let envelope = &answer["result"]["structuredContent"];
-        if status.is_success() && envelope["ok"] == true {
-            return Ok(envelope["data"].clone());
+        match EnvelopeView::<Value>::deserialize(&answer["result"]["structuredContent"]) {
+            Ok(EnvelopeView { ok: true, data, .. }) if status.is_success() => Ok(data.unwrap_or_default()),
+            Ok(EnvelopeView { error: Some(error), .. }) => Err(CallError::new(&error.code, &error.message)),
+            Ok(_) | Err(_) => Err(other_answer(status, &text)),
         }
-        Err(CallError::from_json(&envelope["error"]).unwrap_or_else(|| other_answer(status, &text)))
     }
 
     /// Reads from the administration API once.
@@ -127,8 +129,8 @@ impl Target {
         if status.is_success() {
             return Ok(text);
         }
-        let answer: Value = serde_json::from_str(&text).unwrap_or_default();
-        Err(CallError::from_json(&answer["error"]).unwrap_or_else(|| at_server(other_answer(status, &text))))
+        let ErrorBody { error } = serde_json::from_str(&text).map_err(|_| at_server(other_answer(status, &text)))?;
+        Err(CallError::new(&error.code, &error.message))
     }
 
     async fn send(&self, request: RequestBuilder) -> Result<(StatusCode, String), CallError> {

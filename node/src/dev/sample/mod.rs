@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentprocess::json::Number;
+use agentprocess::json::{Number, Object};
 use agentprocess::time::{Span, Timestamp};
 use anyhow::{Context, anyhow, bail};
 use base64::Engine as _;
@@ -20,6 +20,7 @@ use quorate_env::clock::system_time;
 use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
 use quorate_http::auth::dev::OPERATOR_GROUP;
 use quorate_model::admin::{CallAnswer, SettleCallRequest};
+use quorate_model::view;
 use quorate_proto::catalog::{ChangeId, SetBindings};
 use quorate_proto::{Answer, Caller, CallerKind, Code, Grant};
 use quorate_raft::groups::{Groups as _, Unavailable};
@@ -27,6 +28,11 @@ use quorate_service::api::counting;
 use quorate_service::evaluator::{Endpoint, Evaluator, EvaluatorError, Limits};
 use quorate_service::jobs::timers::fire_due_timers;
 use quorate_service::operations::Operator;
+use quorate_views::call_reply::CallReply;
+use quorate_views::claim::ClaimAnswer;
+use quorate_views::run::RunAnswer;
+use quorate_views::server::Upload;
+use quorate_views::{Fields as _, Lenient as _, View as _};
 use serde_json::{Value, json};
 
 use super::examples::retry;
@@ -143,10 +149,11 @@ fn caller(id: &str) -> Caller {
 /// The parts of earlier answers that the next call needs.
 #[derive(Default)]
 struct RunState {
-    id: Value,
-    token: Value,
-    work_item: Value,
-    call: Value,
+    id: Option<String>,
+    token: Option<String>,
+    /// The suggested arguments of `decide`.
+    decide: Object,
+    call: Option<u32>,
 }
 
 impl RunState {
@@ -170,14 +177,14 @@ impl RunState {
                     let file =
                         json!({ "fileName": "report.txt", "contentType": "text/plain", "contentBase64": content });
                     let stored = self.call(server, who, "upload", file).await?;
-                    work["evidence"] = json!([{ "kind": "file", "ref": stored["id"] }]);
+                    work["evidence"] = json!([{ "kind": "file", "ref": Upload::read_fields(&stored)?.id }]);
                 }
-                work["token"] = self.token.clone();
+                work["token"] = self.token.clone().into();
                 ("submit", work)
             }
             Move::Escalate(note) => ("escalate", json!({ "token": self.token, "note": note })),
             Move::Decide { decision, note } => {
-                let mut arguments = self.work_item["decide"]["arguments"].clone();
+                let mut arguments: Value = view::read(&self.decide)?;
                 arguments["decision"] = decision.into();
                 if let Some(note) = note {
                     arguments["note"] = note.into();
@@ -187,26 +194,24 @@ impl RunState {
             Move::Cancel(reason) => ("cancel", json!({ "runId": self.id, "reason": reason })),
         };
         let answer = self.call(server, who, tool, arguments).await?;
-        for (part, path) in [
-            (&mut self.id, "/run/id"),
-            (&mut self.token, "/token"),
-            (&mut self.work_item, "/workItems/0"),
-            (&mut self.call, "/call"),
-        ] {
-            if let Some(value) = answer.pointer(path) {
-                part.clone_from(value);
-            }
+        let RunAnswer { run, work_items, .. } = RunAnswer::read_lenient(&answer);
+        let token = ClaimAnswer::read_lenient(&answer).token;
+        self.id = Some(run.id).filter(|id| !id.is_empty()).or(self.id.take());
+        self.token = Some(token).filter(|token| !token.is_empty()).or(self.token.take());
+        self.call = CallReply::read_lenient(&answer).call.or(self.call);
+        if let Some(item) = work_items.into_iter().next() {
+            self.decide = item.decide.call.arguments;
         }
         Ok(())
     }
 
     async fn settle(&self, server: &Server, who: &Caller, note: &str) -> anyhow::Result<()> {
         let operator = Operator::new(&Arc::new(who.clone())).map_err(|refusal| anyhow!(refusal.message))?;
-        let run = self.id.as_str().context("the run has no id")?;
+        let run = self.id.as_deref().context("the run has no id")?;
         let id = ChangeId { request: uuid::Uuid::new_v4().into_bytes(), body: [0; 16] };
         let request = SettleCallRequest {
             step: "pay".to_owned(),
-            call: serde_json::from_value(self.call.clone())?,
+            call: self.call.context("the run has made no call")?,
             answer: CallAnswer::NotHappened,
             note: note.to_owned(),
             dry_run: false,
@@ -215,8 +220,8 @@ impl RunState {
         retry(async || settle().await.map_err(|error| Unavailable(format!("{error:?}")))).await.map(drop)
     }
 
-    async fn call(&self, server: &Server, who: &Caller, tool: &str, mut arguments: Value) -> anyhow::Result<Value> {
-        arguments["requestId"] = format!("{}:{}", self.id.as_str().unwrap_or("sample"), uuid::Uuid::new_v4()).into();
+    async fn call(&self, server: &Server, who: &Caller, tool: &str, mut arguments: Value) -> anyhow::Result<Object> {
+        arguments["requestId"] = format!("{}:{}", self.id.as_deref().unwrap_or("sample"), uuid::Uuid::new_v4()).into();
         let call = async || match server.node.api.call(who, tool, arguments.to_string()).await {
             Some(answer) if answer.error_code == Some(Code::Retry) => Err(Unavailable(answer.text)),
             answer => Ok(answer),
@@ -225,7 +230,7 @@ impl RunState {
         if let Some(refusal) = answer.refusal() {
             bail!("{tool} by {}: {} {}", who.id, refusal.message, refusal.issues.join("; "));
         }
-        Ok(serde_json::from_str(answer.data())?)
+        Ok(Object::from_json_text(answer.data().as_bytes())?)
     }
 }
 
@@ -238,7 +243,7 @@ struct ReceiptCheck;
 
 impl Endpoint for ReceiptCheck {
     fn ask<'a>(&'a self, request: &'a EvaluatorRequest) -> BoxFuture<'a, Result<Evaluated, EvaluatorError>> {
-        let fails = request.json.get("submission").is_some_and(|work| work.to_string().contains(NO_RECEIPT));
+        let fails = request.submission().is_some_and(|work| work.to_string().contains(NO_RECEIPT));
         let answers = Number::parse(if fails { "0.08" } else { "0.97" }).into_iter().map(Answer::YesNo).collect();
         Box::pin(ready(Ok(Evaluated { model: "scripted".to_owned(), answers, tokens: 0 })))
     }

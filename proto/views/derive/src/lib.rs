@@ -12,7 +12,10 @@ use crate::attributes::{Attributes, Mode};
 
 #[proc_macro_derive(View, attributes(view))]
 pub fn derive_view(input: proc_macro::TokenStream) -> proc_macro::TokenStream {
-    let input = syn::parse_macro_input!(input as DeriveInput);
+    let mut input = syn::parse_macro_input!(input as DeriveInput);
+    for parameter in input.generics.type_params_mut() {
+        parameter.bounds.push(syn::parse_quote!(::quorate_views::View));
+    }
     expand(&input).unwrap_or_else(Error::into_compile_error).into()
 }
 
@@ -150,15 +153,16 @@ fn object_view(
 
 fn tagged_enum(input: &DeriveInput, data: &DataEnum, tag: &str, is_lenient: bool) -> Result<TokenStream> {
     let (mut writes, mut reads, mut lenient_reads, mut known) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-    let (mut names, mut variants) = (Vec::new(), Vec::new());
+    let (mut names, mut variants, mut constants) = (Vec::new(), Vec::new(), Vec::new());
     let mut unknown = quote!(Err(::quorate_views::Mismatch::expected("a known name").within(#tag)));
     let mut unknown_lenient = quote!(compile_error!("a lenient enum needs a variant for other names"));
     for variant in &data.variants {
         let (ident, attributes) = (&variant.ident, Attributes::parse(&variant.attrs)?);
-        let Shape { pattern, write, read, read_lenient, has_field, .. } =
+        let Shape { pattern, write, read, read_lenient, has_field, keys } =
             shape(&quote!(Self::#ident), &variant.fields, &attributes)?;
         let name = attributes.rename.unwrap_or_else(|| ident.to_string().to_snake_case());
         known.push(has_field);
+        constants.extend(attributes.has_keys.then_some(keys));
         if attributes.is_other {
             writes.push(quote!(#pattern => { #write }));
             unknown = quote!(Ok(#read));
@@ -183,6 +187,7 @@ fn tagged_enum(input: &DeriveInput, data: &DataEnum, tag: &str, is_lenient: bool
         #view
         #[allow(dead_code, unreachable_patterns)]
         impl #impl_generics #ident #type_generics #where_clause {
+            #(#constants)*
             /// The tags of all known variants.
             pub const TAGS: &'static [&'static str] = &[#(#names),*];
             /// Returns the variant's tag in JSON, or an empty text for an unknown one.

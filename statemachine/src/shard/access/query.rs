@@ -8,8 +8,10 @@ use quorate_proto::{Caller, FileId, Page, Query, QueryAnswer, RunId, StuckList};
 
 use super::{RunVisibility, has_restricted, may_hide_runs, may_read};
 use crate::rights;
+use crate::shard::lists::search::LEGAL_HOLD;
 use crate::shard::query::answer_within;
 use crate::shard::rules;
+use crate::shard::steps::stuck::RUN_FIELD;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::file_uses;
@@ -159,8 +161,8 @@ pub(crate) fn answer(
 /// A legal hold would warn the subject of an inquiry.
 fn hide_holds(mut answer: QueryAnswer) -> QueryAnswer {
     let hide = |run: &mut Object| {
-        if run.get("legalHold").is_some() {
-            run.set("legalHold", false);
+        if run.get(LEGAL_HOLD).is_some() {
+            run.set(LEGAL_HOLD, false);
         }
     };
     if let QueryAnswer::Runs(page) = &mut answer {
@@ -168,10 +170,9 @@ fn hide_holds(mut answer: QueryAnswer) -> QueryAnswer {
     } else if let QueryAnswer::Work(page) = &mut answer {
         for (_, row) in &mut page.rows {
             if let Value::Object(step) = &mut row.item
-                && let Some(Value::Object(mut run)) = step.get("run").cloned()
+                && let Some(Value::Object(run)) = step.get_mut(RUN_FIELD)
             {
-                hide(&mut run);
-                step.set("run", run);
+                hide(run);
             }
         }
     }

@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Object;
 use agentprocess::{Process, StepIndex};
 use quorate_proto::tools::ToolCall;
-use quorate_proto::views::CallEvent;
+use quorate_proto::views::{BacktestCase, CallEvent, CaseAction, CaseCall};
 use quorate_proto::{Claim, RunId, RunRevision};
-use quorate_views::{Fields, Raw, record};
+use quorate_views::record::{self, StepDecision};
+use quorate_views::{Fields, Raw};
 
 use crate::shard::read;
 use crate::shard::run::advance::position;
-use crate::shard::run::data::{self, set_if_some};
+use crate::shard::run::data;
 use crate::shard::run::event::{Event, JournalRow, Record, ToolEvent, WorkRecord};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
@@ -79,20 +80,24 @@ pub(crate) fn of_step(
         for name in [record::Record::BY, record::Record::AT, record::Record::EVIDENCE] {
             result.remove(name);
         }
-        let mut case = Object::new();
-        case.set("runId", run.to_string()).set("number", number as u64 + 1).set("version", u64::from(head.version));
-        case.set("claim", claim)
-            .set("openSteps", beside.map(|(other, _)| Value::from(other.id.as_str())).collect::<Vec<_>>());
-        if !claimed.fixed.is_empty() {
-            case.set("actions", claimed.actions());
-        }
-        case.set("calls", claimed.calls.into_iter().map(|(_, call)| Value::from(call)).collect::<Vec<_>>())
-            .set("result", result);
-        if let Some((approval, note)) = decision {
-            case.set("decision", if note.is_some() { "rejected" } else { "approved" });
-            set_if_some(&mut case, "decidedIn", step_id(process, approval));
-            set_if_some(&mut case, "note", note.as_deref());
-        }
+        let (approval, note) = decision.unzip();
+        let case = BacktestCase {
+            run_id: Some(run.to_string()),
+            number: Some(number as u64 + 1),
+            version: Some(head.version.into()),
+            claim: claim.as_object().cloned().unwrap_or_default(),
+            open_steps: beside.map(|(other, _)| other.id.clone()).collect(),
+            actions: (!claimed.fixed.is_empty()).then(|| claimed.actions()),
+            calls: claimed.calls.into_iter().map(|(_, call)| call).collect(),
+            result,
+            decision: note
+                .as_ref()
+                .map(|note| if note.is_some() { StepDecision::Rejected } else { StepDecision::Approved }),
+            decided_in: approval.and_then(|approval| step_id(process, approval)).map(str::to_owned),
+            note: note.flatten(),
+            files: Vec::new(),
+        };
+        let case = case.into_object();
         bytes += data::value_bytes(&case.clone().into());
         shown.push(case);
     }
@@ -183,11 +188,10 @@ impl CaseCollector<'_> {
 }
 
 impl RecordedClaim {
-    fn actions(&self) -> Vec<Value> {
+    fn actions(&self) -> Vec<CaseAction> {
         let action = |number: &u32| {
-            let (ToolCall { tool, arguments, .. }, mut fields) = (self.proposals.get(number)?, Object::new());
-            fields.set("action", u64::from(*number)).set("tool", tool.as_str()).set("arguments", arguments.clone());
-            Some(Value::from(fields))
+            let ToolCall { tool, arguments, .. } = self.proposals.get(number)?.clone();
+            Some(CaseAction { action: Some(*number), tool, arguments })
         };
         self.fixed.iter().filter_map(action).collect()
     }
@@ -223,10 +227,8 @@ impl RecordedClaim {
             | ToolEvent::TokensUsed { .. } => return,
         };
         if self.calls.len() < CALLS_MAX {
-            let mut call = Object::new();
-            let shown = CallEvent { key: String::new(), rule: Raw::default(), ..call_event(event.clone()) };
-            shown.write_fields(call.set("mayWrite", number.is_some()));
-            self.calls.push((number, call));
+            let event = CallEvent { key: String::new(), rule: Raw::default(), ..call_event(event.clone()) };
+            self.calls.push((number, CaseCall { may_write: Some(number.is_some()), event }.into_object()));
         }
     }
 }

@@ -13,6 +13,9 @@ use quorate_proto::shard::Submission;
 use quorate_proto::tools::{CallOutcome, ToolCall, Try};
 use quorate_proto::{Claim, FeatureLevels, RunId, codec};
 use quorate_views::claim::{ClaimAnswer, Extensions};
+use quorate_views::record::{self, StepDecision};
+use quorate_views::run::{Data, StepEntry};
+use quorate_views::{Lenient as _, View as _};
 
 use crate::shard::actions::{judge, propose};
 use crate::shard::refuse::CommandError;
@@ -85,7 +88,7 @@ impl<'a> Trial<'a> {
     /// `data` is that of the claim. `open` has the ids of the other steps that were open.
     pub fn new(draft: &'a Draft, run: RunId, data: &Value, open: &[String]) -> Result<Self, Fatal> {
         let (process, at) = (&draft.definition.process, Timestamp(0));
-        let part = |name| data.as_object().and_then(|data| data.get(name)?.as_object());
+        let Data { inputs, steps } = Data::from_json_lenient(data).unwrap_or_default();
         let started = Started {
             org: String::new(),
             process: process.name.clone(),
@@ -94,22 +97,22 @@ impl<'a> Trial<'a> {
             test: false,
             by: AGENT.to_owned(),
             initiator: None,
-            inputs: part("inputs").cloned().unwrap_or_default(),
+            inputs,
             bytes: 0,
             steps: position(process.steps.len())?,
         };
         let mut change = Change::begin(&draft.store, Arc::clone(&draft.definition), (run, at), started);
         let (mut records, mut rewound) = (Vec::new(), Vec::new());
-        for (id, entry) in part("steps").into_iter().flat_map(Object::iter) {
+        for (id, entry) in steps.iter() {
             let Some((step, entry)) = process.step_index(id).zip(entry.as_object()) else { continue };
-            let history =
-                entry.get("history").and_then(Value::as_array).unwrap_or_default().iter().filter_map(Value::as_object);
-            records.extend(history.chain([entry]).filter_map(|record| Some((time_of(record)?, step, record))));
-            rewound.extend(time_of(entry).is_none().then_some(position(step)?));
+            let StepEntry { record, history } = StepEntry::read_lenient(entry);
+            rewound.extend(Timestamp::parse(&record.at).is_none().then_some(position(step)?));
+            let all = history.iter().filter_map(Value::as_object).map(record::Record::read_lenient).chain([record]);
+            records.extend(all.filter_map(|record| Some((Timestamp::parse(&record.at)?, step, record))));
         }
         records.sort_by_key(|(at, step, _)| (*at, *step));
         for (_, step, record) in records {
-            complete(&mut change, step, AGENT, read_record(record))?;
+            complete(&mut change, step, AGENT, read_record(&record))?;
         }
         change.emit(Event::Rewound { steps: rewound })?;
         for step in open.iter().filter_map(|id| process.step_index(id)).chain([draft.step]) {
@@ -211,25 +214,18 @@ impl<'a> Trial<'a> {
     }
 }
 
-fn time_of(record: &Object) -> Option<Timestamp> {
-    Timestamp::parse(record.get("at")?.as_str()?)
-}
-
 /// Reads a step's record as far as gates and the rules of tools need it.
-fn read_record(record: &Object) -> Record {
-    match record.get("decision").and_then(Value::as_str) {
-        Some("approved") => Record::Approved { note: None },
+fn read_record(record: &record::Record) -> Record {
+    match record.decision.as_str().map(StepDecision::parse) {
+        Some(Some(StepDecision::Approved)) => Record::Approved { note: None },
         Some(_) => Record::Rejected { note: String::new(), kept: true },
-        None => {
-            let output = record.get("output").and_then(Value::as_object).cloned().unwrap_or_default();
-            Record::Work(WorkRecord {
-                output,
-                evidence: Vec::new(),
-                summary: None,
-                next: None,
-                reason: None,
-                check: None,
-            })
-        }
+        None => Record::Work(WorkRecord {
+            output: record.output(),
+            evidence: Vec::new(),
+            summary: None,
+            next: None,
+            reason: None,
+            check: None,
+        }),
     }
 }

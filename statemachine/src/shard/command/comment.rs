@@ -1,7 +1,7 @@
 //! A person comments on an open run, or asks somebody about a work item (RUN-COMMENT).
 
-use agentprocess::json::Object;
 use quorate_proto::comment::{COMMENTS_PER_RUN_MAX, Comment, Question};
+use quorate_proto::views::NoticeDetails;
 use quorate_proto::{Assigned, CallerKind, Reply, RunId};
 
 use super::{Call, CommandResult};
@@ -36,8 +36,7 @@ pub(super) fn execute(call: &Call, run: RunId, comment: &Comment) -> CommandResu
         check_question(call, &change, question)?;
     }
     change.emit(Event::Commented(Box::new(comment.clone())))?;
-    let mut details = Object::new();
-    details.set("revision", change.head.revision);
+    let details = NoticeDetails { revision: Some(change.head.revision), ..NoticeDetails::default() };
     let (answered, open): (Vec<_>, Vec<_>) =
         row.questions.into_iter().partition(|open| is_caller(call, &change, &open.question.to));
     (row.questions, row.comments) = (open, row.comments + 1);

@@ -1,7 +1,7 @@
 //! Gives an open work item to another group or person (ITEM-REASSIGN).
 
-use agentprocess::json::Object;
 use quorate_proto::question::Answer;
+use quorate_proto::views::NoticeDetails;
 use quorate_proto::{Assigned, Reassign, share_name};
 
 use super::{Call, CommandResult};
@@ -50,9 +50,11 @@ pub(super) fn execute(call: &Call, Reassign { item, to, reason, announced }: &Re
         0 => {}
         1 => change.queue_notice("work_opened", step, Receivers::of(to)),
         count => {
-            let mut details = Object::new();
-            details.set("by", caller.person.as_deref().unwrap_or(&caller.id)).set("reason", reason.as_str());
-            details.set("count", u64::from(*count));
+            let details = NoticeDetails {
+                reason: Some(reason.clone()),
+                count: Some(u64::from(*count)),
+                ..NoticeDetails::by(caller)
+            };
             change.queue_notice_with("work_reassigned", step, Receivers::of(to), details);
         }
     }

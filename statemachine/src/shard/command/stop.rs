@@ -1,6 +1,6 @@
 //! Requests to stop a run. Only operators cancel runs (OPERATOR), so the person who started one asks them.
 
-use agentprocess::json::Object;
+use quorate_proto::views::NoticeDetails;
 use quorate_proto::{CallerKind, Reply, RunId, codec};
 
 use super::{Call, CommandResult};
@@ -50,8 +50,6 @@ pub(super) fn decline(call: &Call, run: RunId, reason: &str) -> CommandResult {
     Ok((writes, reply))
 }
 
-fn details(call: &Call, reason: &str) -> Object {
-    let (caller, mut details) = (call.caller(), Object::new());
-    details.set("by", caller.person.as_deref().unwrap_or(&caller.id)).set("reason", reason);
-    details
+fn details(call: &Call, reason: &str) -> NoticeDetails {
+    NoticeDetails { reason: Some(reason.to_owned()), ..NoticeDetails::by(call.caller()) }
 }

@@ -7,6 +7,7 @@ use agentprocess::time::Timestamp;
 use agentprocess::{Process, Question, QuestionKind, Step};
 use quorate_proto::FeatureLevels;
 use quorate_proto::figures::{CheckVerdict, Counter, StepCounter, THRESHOLDS, Tally, add_counts, bucket};
+use quorate_views::record::{CheckAnswer, Verdict};
 
 use crate::shard::people::refused_calls;
 use crate::shard::run::event::{Event, Record, ToolEvent};
@@ -286,8 +287,8 @@ impl JournalWalker<'_> {
 
 /// The verdict in a check's record, and the highest threshold at which all its answers pass.
 fn read_verdict(questions: &[Question], record: &Object) -> (CheckVerdict, u8) {
-    let verdict = record.get("verdict").and_then(Value::as_str).and_then(CheckVerdict::parse);
-    let answers = record.get("questions").and_then(Value::as_array).unwrap_or_default();
+    let verdict = record.get(Verdict::VERDICT).and_then(Value::as_str).and_then(CheckVerdict::parse);
+    let answers = record.get(Verdict::QUESTIONS).and_then(Value::as_array).unwrap_or_default();
     let thresholds = questions.iter().zip(answers).map(|(question, answer)| {
         let Some(score) = answer.as_object().and_then(|answer| score(&question.kind, answer)) else { return 0 };
         let passes = |percent: &u8| Number::parse(&format!("{percent}e-2")).is_some_and(|needed| *score >= needed);
@@ -298,11 +299,11 @@ fn read_verdict(questions: &[Question], record: &Object) -> (CheckVerdict, u8) {
 
 /// The number that a threshold is compared with. `None` if the answer passes at no threshold.
 fn score<'a>(question: &QuestionKind, record: &'a Object) -> Option<&'a Number> {
-    let answer = record.get("answer")?;
+    let answer = record.get(CheckAnswer::ANSWER)?;
     let may_pass = match question {
         QuestionKind::YesNo { .. } => return answer.as_number(),
         QuestionKind::Choice { pass, .. } => pass.iter().any(|name| Some(name.as_str()) == answer.as_str()),
         QuestionKind::Rubric { pass, .. } => answer.as_u64().is_some_and(|level| level >= *pass as u64),
     };
-    record.get("confidence").filter(|_| may_pass)?.as_number()
+    record.get(CheckAnswer::CONFIDENCE).filter(|_| may_pass)?.as_number()
 }

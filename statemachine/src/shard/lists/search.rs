@@ -8,6 +8,7 @@ use agentprocess::StepKind;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::{Caller, Page, RunCount, RunId, RunListItem, RunSearch, RunsKey, ShardedId, WorkItemId};
+use quorate_views::run::ListedRun;
 
 use super::run_lists::{Condition, RunList, RunLists, place_of};
 use super::search_index::{input_words, words};
@@ -33,6 +34,9 @@ use crate::store::{Fatal, Read};
 const ROWS_PER_PREFIX_MAX: usize = 5000;
 /// Maximum number of runs that a shard counts for one search.
 const COUNT_MAX: usize = 1000;
+
+/// The field of a row that only some readers may see.
+pub(crate) const LEGAL_HOLD: &str = "legalHold";
 
 /// A run id that sorts after all runs that started at the same time.
 const LAST_RUN: RunId = RunId(ShardedId { shard: u16::MAX, random: [u8::MAX; 10] });
@@ -205,13 +209,13 @@ pub(crate) fn item(
     at: Timestamp,
 ) -> Result<RunListItem, Fatal> {
     let RunListItem { mut item, input_bytes } = list::item(store, head)?;
-    item.set("mode", mode(head)).set("startedBy", head.started_by.as_str()).set("legalHold", head.legal_hold);
+    item.set("mode", mode(head)).set("startedBy", head.started_by.as_str()).set(LEGAL_HOLD, head.legal_hold);
     item.set("startedByAgent", head.initiator.is_none());
     if let Some(request) = requester::stop_request(store, head)? {
         item.set("stopRequest", request);
     }
     let definition = definitions.of(store, head)?;
-    let inputs = match item.get("inputs") {
+    let inputs = match item.get(ListedRun::INPUTS) {
         Some(Value::Object(inputs)) => inputs.clone(),
         Some(_) | None => list::run_inputs(store, head.run)?,
     };
@@ -244,8 +248,6 @@ pub(crate) fn item(
     }
     if let Some(reason) = requester::reason(store, head, &definition.process)? {
         item.set("reason", reason);
-    }
-    if item.get("reason").is_some() {
         Secrets::of_run(store, head.run)?.hide(&mut item);
     }
     Ok(RunListItem { item, input_bytes })

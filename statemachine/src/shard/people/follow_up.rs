@@ -8,7 +8,9 @@ use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{Process, StepKind};
 use quorate_proto::comment::{Comment, Question};
+use quorate_proto::views::NoticeDetails;
 use quorate_proto::{Assigned, Caller, FeatureLevels, Page, RunId, RunListItem, RunsKey, WorkItemId, codec};
+use quorate_views::run::ListedRun;
 use serde::{Deserialize, Serialize};
 
 use crate::shard::change::{Change, SERVER, WriteBatch};
@@ -140,7 +142,7 @@ fn tell_owners(change: &mut Change, before: &Head, position: u32) -> Result<(), 
     if matters {
         // Without owners, the operators get it.
         let owners = change.with_owners(Receivers::default())?;
-        change.queue_notice_with(POSSIBLY_TWICE, position as usize, owners, Object::new());
+        change.queue_notice_with(POSSIBLY_TWICE, position as usize, owners, NoticeDetails::default());
     }
     Ok(())
 }
@@ -186,7 +188,7 @@ pub(crate) fn with_questions(
     for run in runs {
         let Some(head) = access::readable_head(store, caller, run)? else { continue };
         let mut row = search::item(store, definitions, &head, at)?;
-        row.item.remove("inputs");
+        row.item.remove(ListedRun::INPUTS);
         rows.push((RunsKey { started: head.started_at, run }, row));
     }
     Ok(Page { rows, more: None })

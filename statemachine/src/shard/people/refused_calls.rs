@@ -2,7 +2,7 @@
 //!
 //! The flag is the run's row in the list [`Facet::RefusedCall`]. Its value is the revision of the first refusal.
 
-use agentprocess::json::Object;
+use quorate_proto::views::NoticeDetails;
 use quorate_proto::{FeatureLevels, RunsKey, codec};
 
 use crate::shard::run::change::{Change, WriteBatch};
@@ -43,7 +43,7 @@ pub(crate) fn update(change: &mut Change, writes: &mut WriteBatch) -> Result<boo
     writes.put(&key(&change.head), codec::encode(revision));
     // Without owners, the operators get it.
     let owners = change.with_owners(Receivers::default())?;
-    change.queue_notice_with(REFUSED_CALL, step as usize, owners, Object::new());
+    change.queue_notice_with(REFUSED_CALL, step as usize, owners, NoticeDetails::default());
     Ok(true)
 }
 

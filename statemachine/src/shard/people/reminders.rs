@@ -7,6 +7,7 @@
 use agentprocess::time::{Span, Timestamp};
 use agentprocess::{Process, StepIndex};
 use quorate_proto::shard::{LastMessage, NoticeReceiver, Notification};
+use quorate_proto::views::NoticeDetails;
 use quorate_proto::{RemindedRun, ReminderRefusal, RunId, WorkItemId, codec};
 
 use crate::shard::run::change::WriteBatch;
@@ -205,8 +206,7 @@ fn remind_run(
         } else {
             result.items.push(item.number);
             writes.put(&key, codec::encode(&OperatorReminders { count: count + 1, last: at }));
-            let mut details = item_details(head, step);
-            details.set("by", by);
+            let details = NoticeDetails { by: Some(by.to_owned()), ..item_details(head, step) };
             let receivers = Receivers::of(&item.assigned);
             notices.push(notification(head, process, ("work_reminder", at), step, receivers, details));
         }

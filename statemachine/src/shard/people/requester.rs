@@ -4,6 +4,7 @@
 
 use agentprocess::json::Object;
 use agentprocess::{Process, StepKind};
+use quorate_proto::views::NoticeDetails;
 use quorate_proto::{FeatureLevels, StuckCause, WorkKey};
 
 use super::subject::shorten;
@@ -62,7 +63,7 @@ pub(crate) fn after_end(store: &dyn Read, change: &mut Change, by: &str, writes:
         writes.delete(&key);
     }
     if by != change.head.started_by && read::feature_level(store)? >= FeatureLevels::REPAIRS {
-        change.queue_notice_with("run_ended", 0, receivers, Object::new());
+        change.queue_notice_with("run_ended", 0, receivers, NoticeDetails::default());
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! Tells pages, commands and mail which answers are open to one person.
 
 use agentprocess::StepIndex;
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
 use quorate_proto::bindings::RunRules;
 use quorate_proto::question::{Answer, Offer, Question, QuestionKind};
@@ -61,7 +61,7 @@ pub(crate) fn add_to_view(
     for item in head.steps.iter().filter_map(|step| step.item.as_ref()) {
         let id = WorkItemId { run: head.run, number: item.number };
         if let Some(offer) = of_item(store, definitions, at, id, reader)? {
-            offers.set(id.to_string(), to_json(offer));
+            offers.set(id.to_string(), offer.into_json());
         }
     }
     if !offers.is_empty() {
@@ -129,18 +129,4 @@ pub fn of_earlier_release(decisions: &[String], note: Option<&str>) -> Offer {
     offer.answers = decisions.to_vec();
     offer.answers.extend(question.filter(Question::can_skip).map(|_| Answer::Skip.as_str().to_owned()));
     offer
-}
-
-fn to_json(Offer { question, answers, needs_second_person, refused, shows_calls, checks_again }: Offer) -> Object {
-    let list = |names: Vec<String>| names.into_iter().map(Value::from).collect::<Vec<_>>();
-    let (mut fields, mut reasons) = (Object::new(), Object::new());
-    for (answer, reason) in refused {
-        reasons.set(answer, reason);
-    }
-    fields.set("question", list(question)).set("answers", list(answers));
-    fields.set("needsSecondPerson", list(needs_second_person)).set("refused", reasons).set("showsCalls", shows_calls);
-    if checks_again {
-        fields.set("checksAgain", true);
-    }
-    fields
 }

@@ -8,6 +8,7 @@ use agentprocess::time::Timestamp;
 use agentprocess::{Process, StepIndex};
 use quorate_proto::controls::Gates;
 use quorate_proto::shard::Notification;
+use quorate_proto::views::NoticeDetails;
 use quorate_proto::{RunId, RunRevision};
 
 use super::data;
@@ -131,7 +132,7 @@ impl<'a> Change<'a> {
     }
 
     /// Queues a notice with these details instead of the step's work item.
-    pub fn queue_notice_with(&mut self, kind: &str, step: StepIndex, receivers: Receivers, details: Object) {
+    pub fn queue_notice_with(&mut self, kind: &str, step: StepIndex, receivers: Receivers, details: NoticeDetails) {
         if !self.head.test {
             self.notices.push(notification(&self.head, self.process(), (kind, self.at), step, receivers, details));
         }

@@ -1,11 +1,12 @@
 //! Builds the notifications and notices about a step.
 
-use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
 use agentprocess::{Process, StepIndex, is_valid_person};
 use quorate_proto::WorkItemId;
 use quorate_proto::bindings::{Access, Principal};
 use quorate_proto::shard::Notification;
+use quorate_proto::views::NoticeDetails;
+use quorate_views::View;
 
 use super::head::{Assigned, Head};
 
@@ -66,7 +67,7 @@ pub(crate) fn notification(
     (kind, at): (&str, Timestamp),
     step: StepIndex,
     Receivers { groups, people }: Receivers,
-    details: Object,
+    details: impl View,
 ) -> Notification {
     Notification {
         kind: kind.to_owned(),
@@ -77,15 +78,12 @@ pub(crate) fn notification(
         step: process.steps[step].id.clone(),
         groups,
         people,
-        details: details.into(),
+        details: details.into_json(),
     }
 }
 
 /// Names the open work item of a step, if there is one.
-pub(crate) fn item_details(head: &Head, step: StepIndex) -> Object {
-    let mut details = Object::new();
-    if let Some(item) = &head.steps[step].item {
-        details.set("item", WorkItemId { run: head.run, number: item.number }.to_string());
-    }
-    details
+pub(crate) fn item_details(head: &Head, step: StepIndex) -> NoticeDetails {
+    let item = head.steps[step].item.as_ref().map(|item| WorkItemId { run: head.run, number: item.number }.to_string());
+    NoticeDetails { item, ..NoticeDetails::default() }
 }

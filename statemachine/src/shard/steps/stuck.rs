@@ -39,6 +39,8 @@ use crate::shard::tools::for_people;
 use crate::shard::tools::masking::Secrets;
 use crate::store::{Fatal, Read, Store};
 
+/// The field of a stuck step that has its run.
+pub(crate) const RUN_FIELD: &str = "run";
 /// How many rows one read scans at most.
 const ROWS_PER_PAGE_MAX: usize = 1000;
 /// How many groups one read returns at most.
@@ -336,15 +338,17 @@ fn item(
     let step = definition.process.steps.get(position).ok_or_else(missing)?;
     let journal = Journal::new(store, place.run);
     let mut fields = Object::new();
-    fields.set("run", search::item(store, definitions, &head, at)?.item);
+    fields.set(RUN_FIELD, search::item(store, definitions, &head, at)?.item);
     fields.set("stepId", step.id.as_str()).set("since", place.since.to_string());
     fields.set("leasesEnded", u64::from(failures.leases_ended)).set("refused", u64::from(failures.refused));
     if let Some(pauses) = give_backs::of_step(store, &head, place.position)?.1.pauses {
         fields.set("givenBack", u64::from(pauses.count));
     }
     if let Some(event) = unawaited_event {
-        let event = unawaited::view(store, &definition.process, &head, event)?;
-        fields.set("since", event.get("at").cloned()).set("event", event);
+        let sent_at = journal.with_row(event.revision, |row| row.at)?;
+        fields
+            .set("since", sent_at.to_string())
+            .set("event", unawaited::view(store, &definition.process, &head, event)?);
     }
     crate::shard::tools::view::add_counts(&mut fields, store, place.run, place.position)?;
     if matches!(list, StuckList::UnsettledCalls { .. }) {

@@ -81,7 +81,7 @@ pub(crate) fn shows_failure(head: &Head, process: &Process, journal: &Journal) -
         let Some(work) = state.current else { continue };
         let has_failed = journal.find(work.at, |event, _| {
             let Event::Completed { record: Record::Work(work), .. } = event else { return Some(false) };
-            let verdict = work.check.as_ref().and_then(|check| check.get("verdict")?.as_str());
+            let verdict = work.check.as_ref().and_then(|check| check.get(record::Verdict::VERDICT)?.as_str());
             Some(verdict.is_some_and(|verdict| verdict != "pass"))
         })?;
         if has_failed {

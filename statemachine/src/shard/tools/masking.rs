@@ -12,9 +12,14 @@ use std::ops::Range;
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::condition::at;
-use quorate_proto::views::{CallEvent, Event};
+use quorate_proto::views::{CallEvent, Correction, Event, EventKind, Reason, SentEvent};
 use quorate_proto::{RunId, codec};
+use quorate_views::actions::{Action, Actions};
+use quorate_views::claim::Extensions;
 use quorate_views::held_call::HeldCallInputs;
+use quorate_views::record::Record;
+use quorate_views::run::Data;
+use quorate_views::work_item::Handoff;
 use serde::{Deserialize, Serialize};
 
 use crate::key_bytes::range;
@@ -29,11 +34,28 @@ const ECHO_START_BYTES: usize = 24;
 /// The echoes of so many different secrets of a run are masked.
 const ECHOES_MAX: usize = 1000;
 
-/// The fields that can repeat a secret.
-const FREE_TEXTS: [&str; 9] =
-    ["result", "why", "reason", "reasons", "violations", "note", "summary", "progress", "issues"];
+/// The fields that can repeat a secret. Each name counts in all views that have it. No view declares the last two.
+const FREE_TEXTS: [&str; 9] = [
+    CallEvent::RESULT,
+    CallEvent::REASON,
+    Actions::REASONS,
+    Record::NOTE,
+    Record::SUMMARY,
+    Handoff::PROGRESS,
+    Handoff::ISSUES,
+    "why",
+    "violations",
+];
 /// The fields whose keys users choose.
-const USER_DATA: [&str; 7] = ["arguments", "rule", "tools", "definition", "definitions", "show", "hashed"];
+const USER_DATA: [&str; 7] = [
+    CallEvent::ARGUMENTS,
+    CallEvent::RULE,
+    CallEvent::HASHED,
+    Extensions::TOOLS,
+    EventKind::DEFINITION,
+    Actions::DEFINITIONS,
+    Action::SHOW,
+];
 
 /// The secrets in the calls of one change. In the first change of a run, they are those in the inputs of a held call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -150,13 +172,15 @@ impl Secrets {
         let is_event_data = view.get(Event::WHAT).is_some();
         for (name, value) in view.iter_mut() {
             match (name, value) {
-                ("value" | "from" | "to", value) if is_about_secret => *value = MASK.into(),
-                ("text", value) if is_about_secret => self.hide_echoes(revision, value),
-                ("inputs", Value::Object(inputs)) => self.hide_in_inputs(inputs),
-                ("steps", Value::Object(steps)) => steps.iter_mut().for_each(|(_, step)| self.hide_in(revision, step)),
-                ("output", value) if self.is_held => self.hide_echoes(revision, value),
-                ("data", _) if is_event_data => {}
-                ("output", _) => {}
+                (Reason::VALUE | Correction::FROM | Correction::TO, value) if is_about_secret => *value = MASK.into(),
+                (Reason::TEXT, value) if is_about_secret => self.hide_echoes(revision, value),
+                (Data::INPUTS, Value::Object(inputs)) => self.hide_in_inputs(inputs),
+                (Data::STEPS, Value::Object(steps)) => {
+                    steps.iter_mut().for_each(|(_, step)| self.hide_in(revision, step))
+                }
+                (Record::OUTPUT, value) if self.is_held => self.hide_echoes(revision, value),
+                (SentEvent::DATA, _) if is_event_data => {}
+                (Record::OUTPUT, _) => {}
                 (name, value) if FREE_TEXTS.contains(&name) => self.hide_echoes(revision, value),
                 (name, value) if !USER_DATA.contains(&name) => self.hide_in(revision, value),
                 _ => {}
@@ -202,7 +226,7 @@ impl Secrets {
 
     /// Whether a failed check, or a correction, is about a secret argument.
     fn is_about_secret(&self, revision: u64, fields: &Object) -> bool {
-        let Some(pattern) = fields.get("pointer").and_then(Value::as_str) else { return false };
+        let Some(pattern) = fields.get(Reason::POINTER).and_then(Value::as_str) else { return false };
         let mut pointers = self.of_tool(fields).into_iter().flatten();
         pointers.any(|(pointer, since)| *since <= revision && overlaps(pattern, pointer))
     }
@@ -214,9 +238,9 @@ impl Secrets {
                 *text = mask_echoes(text, known.map(|(echo, _)| echo));
             }
             // The reason for an approval has typed parts beside its sentence.
-            Value::Object(fields) if fields.get("text").is_some() => {
+            Value::Object(fields) if fields.get(Reason::TEXT).is_some() => {
                 self.hide_until(revision, fields);
-                if let Some(text) = fields.get_mut("text") {
+                if let Some(text) = fields.get_mut(Reason::TEXT) {
                     self.hide_echoes(revision, text);
                 }
             }

@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
-use agentprocess::json::Object;
 use quorate_proto::call_state::CallState;
 use quorate_proto::tools::{CallAnswer, CallOutcome};
+use quorate_proto::views::NoticeDetails;
 use quorate_proto::{Refusal, WorkKey};
 
 use super::calls::{CallKind, CallRow, Calls};
@@ -70,7 +70,7 @@ pub(super) fn update(change: &mut Change, calls: &mut Calls) -> Result<(), Fatal
     }
     if has_new {
         let receivers = change.with_owners(Receivers::default().and_group(change.version()?.operators))?;
-        change.queue_notice_with(UNSETTLED_CALL, step, receivers, Object::new());
+        change.queue_notice_with(UNSETTLED_CALL, step, receivers, NoticeDetails::default());
     }
     Ok(())
 }

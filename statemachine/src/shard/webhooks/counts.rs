@@ -2,11 +2,12 @@
 
 use std::ops::Range;
 
-use agentprocess::json::Object;
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::shard::Notification;
+use quorate_proto::views::NoticeDetails;
 use quorate_proto::webhooks::{DeliveryCounts, DeliveryResult, WebhookId};
 use quorate_proto::{RunId, ShardedId, codec};
+use quorate_views::View as _;
 
 use super::{damaged, rows_of};
 use crate::shard::people::reminders::add_rows;
@@ -78,8 +79,7 @@ pub(super) fn add(
 fn tell_owners(store: &mut dyn Store, at: Timestamp, webhook: &WebhookId, count: u64) -> Result<(), Fatal> {
     let WebhookId { org, process, name } = webhook.clone();
     let Receivers { groups, people } = Receivers::owners(&rules::get(store, &org, &process)?.access);
-    let mut details = Object::new();
-    details.set("webhook", name).set("count", count);
+    let details = NoticeDetails { webhook: Some(name), count: Some(count), ..NoticeDetails::default() };
     let notice = Notification {
         kind: WEBHOOK_REFUSES.to_owned(),
         at,
@@ -89,7 +89,7 @@ fn tell_owners(store: &mut dyn Store, at: Timestamp, webhook: &WebhookId, count:
         step: String::new(),
         groups,
         people,
-        details: details.into(),
+        details: details.into_json(),
     };
     let mut writes = WriteBatch::default();
     add_rows(store, &mut writes, Vec::new(), vec![notice])?;

@@ -7,13 +7,15 @@ use agentprocess::json::{Object, Value, canonical};
 use anyhow::Context;
 use quorate_model::view::shown::one_line;
 use quorate_proto::tools::ToolCall;
+use quorate_proto::views::{BacktestCase, CaseFile};
 use quorate_statemachine::shard::backtest::trial::{Draft, Trial};
 use quorate_statemachine::shard::subject::{shorten, subject};
+use quorate_views::Lenient as _;
 use quorate_views::claim::ClaimAnswer;
-use quorate_views::run::Data;
+use quorate_views::record::{Record, StepDecision};
 use quorate_worker::{EarlierFile, OldStep, Tester};
 
-use super::cases::{Cases, objects, parse, text};
+use super::cases::{Cases, parse};
 use super::recording::{Recording, SHOWN_MAX, recorded_actions, recorded_writes, renumbered, show};
 use super::results::{Compared, Decision, Field};
 
@@ -31,19 +33,18 @@ pub(super) struct Attempts<'a> {
 type Parts = BTreeMap<String, (String, String)>;
 
 impl Attempts<'_> {
-    pub(super) async fn compare(&self, case: &Object) -> anyhow::Result<Compared> {
+    pub(super) async fn compare(&self, case: &BacktestCase) -> anyhow::Result<Compared> {
         self.try_case(case)
             .await
-            .with_context(|| format!("in the case of {}", text(case, "runId").unwrap_or("an unknown run")))
+            .with_context(|| format!("in the case of {}", case.run_id.as_deref().unwrap_or("an unknown run")))
     }
 
-    async fn try_case(&self, case: &Object) -> anyhow::Result<Compared> {
+    async fn try_case(&self, case: &BacktestCase) -> anyhow::Result<Compared> {
         let recording = || Recording::new(self.draft, case);
-        let (trial, part) =
-            (recording().trial(&[])?, |name| case.get(name).and_then(Value::as_object).cloned().unwrap_or_default());
-        let (result, mut claim, mut compared) =
-            (part("result"), trial.claim(part("claim"))?, describe(self.draft.process(), case));
-        let before = self.parts(&trial, &result, &recorded_writes(case), &recorded_actions(case));
+        let trial = recording().trial(&[])?;
+        let mut claim = trial.claim(case.claim.clone())?;
+        let mut compared = describe(self.draft.process(), case);
+        let before = self.parts(&trial, &case.result, &recorded_writes(case), &recorded_actions(case));
         let old = OldStep {
             run: compared.run_id.clone(),
             step: self.cases.index.step.clone(),
@@ -79,18 +80,18 @@ impl Attempts<'_> {
             }
             worst = severity;
             compared.fields = fields;
-            compared.summaries = [Some(&result), submission.as_ref()]
-                .map(|it| it.and_then(|it| text(it, "summary")).unwrap_or_default().to_owned());
+            compared.summaries = [Some(&case.result), submission.as_ref()]
+                .map(|it| it.and_then(|it| Record::read_lenient(it).summary).unwrap_or_default());
             compared.escalation = tried.result.err().map(|note| shorten(&note, SHOWN_MAX));
         }
         Ok(compared)
     }
 
     fn parts(&self, trial: &Trial<'_>, result: &Object, writes: &[ToolCall], actions: &[(u32, ToolCall)]) -> Parts {
-        let output = result.get("output").and_then(Value::as_object).into_iter().flat_map(Object::iter);
+        let output = result.get(Record::OUTPUT).and_then(Value::as_object).into_iter().flat_map(Object::iter);
         let values = output
             .map(|(name, value)| (format!("output.{name}"), value))
-            .chain(result.get("next").map(|next| ("next".to_owned(), next)));
+            .chain(result.get(Record::NEXT).map(|next| ("next".to_owned(), next)));
         let mut parts: Parts =
             values.map(|(name, value)| (name, (canonical(value), shorten(&value.to_string(), SHOWN_MAX)))).collect();
         if !actions.is_empty() {
@@ -116,13 +117,12 @@ impl Attempts<'_> {
         parts
     }
 
-    fn files(&self, case: &Object, missing: &mut Vec<String>) -> Vec<EarlierFile> {
-        let found = |file: &Object| {
+    fn files(&self, case: &BacktestCase, missing: &mut Vec<String>) -> Vec<EarlierFile> {
+        let found = |file: &CaseFile| {
             let path = std::path::absolute(Cases::path_of(&self.cases.folder, file)?).ok()?;
-            let [id, step, name, content_type] =
-                ["id", "step", "name", "contentType"].map(|name| text(file, name).map(str::to_owned));
+            let CaseFile { id, step, name, content_type, .. } = file.clone();
             Some(EarlierFile {
-                id: id?,
+                id,
                 step,
                 name: name?,
                 content_type: content_type?,
@@ -131,10 +131,10 @@ impl Attempts<'_> {
             })
         };
         let mut files = Vec::new();
-        for file in objects(case, "files") {
+        for file in &case.files {
             match found(file) {
                 Some(file) => files.push(file),
-                None => missing.extend(text(file, "name").or(text(file, "id")).map(str::to_owned)),
+                None => missing.extend(file.name.clone().or_else(|| (!file.id.is_empty()).then(|| file.id.clone()))),
             }
         }
         files
@@ -171,26 +171,22 @@ fn fields(before: &Parts, now: &Parts, is_submitted: bool) -> Vec<Field> {
 }
 
 /// What the report says about a case before it is tried.
-fn describe(process: &Process, case: &Object) -> Compared {
-    let inputs = case
-        .get("claim")
-        .and_then(|claim| claim.as_object()?.get(ClaimAnswer::DATA)?.as_object()?.get(Data::INPUTS)?.as_object());
-    let (inputs, number) =
-        (inputs.cloned().unwrap_or_default(), |name| case.get(name).and_then(Value::as_u64).unwrap_or(1));
+fn describe(process: &Process, case: &BacktestCase) -> Compared {
+    let inputs = ClaimAnswer::read_lenient(&case.claim).data.get().unwrap_or_default().inputs;
     let name = subject(process, &inputs).map(|(_, name)| name);
     Compared {
-        run_id: text(case, "runId").unwrap_or_default().to_owned(),
-        number: number("number"),
-        version: number("version"),
+        run_id: case.run_id.clone().unwrap_or_default(),
+        number: case.number.unwrap_or(1),
+        version: case.version.unwrap_or(1),
         name: one_line(&name.unwrap_or_default(), NAME_MAX),
         inputs: shorten(&inputs.to_string(), SHOWN_MAX),
-        decision: match text(case, "decision") {
-            Some("approved") => Decision::Approved,
-            Some("rejected") => Decision::Rejected,
-            Some(_) | None => Decision::Undecided,
+        decision: match case.decision {
+            Some(StepDecision::Approved) => Decision::Approved,
+            Some(StepDecision::Rejected) => Decision::Rejected,
+            Some(StepDecision::Failed) | None => Decision::Undecided,
         },
-        decided_in: text(case, "decidedIn").map(str::to_owned),
-        note: text(case, "note").map(str::to_owned),
+        decided_in: case.decided_in.clone(),
+        note: case.note.clone(),
         ..Compared::default()
     }
 }

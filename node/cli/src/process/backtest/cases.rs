@@ -12,6 +12,8 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::{CasePage, VersionPage};
 use quorate_model::sentence::quantity;
 use quorate_proto::FileId;
+use quorate_proto::views::{BacktestCase, CaseFile};
+use quorate_views::Lenient as _;
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 
@@ -42,14 +44,6 @@ pub(super) struct Index {
 pub(super) struct Cases {
     pub(super) folder: PathBuf,
     pub(super) index: Index,
-}
-
-pub(super) fn text<'a>(fields: &'a Object, name: &str) -> Option<&'a str> {
-    fields.get(name)?.as_str()
-}
-
-pub(super) fn objects<'a>(fields: &'a Object, name: &str) -> impl Iterator<Item = &'a Object> + use<'a> {
-    fields.get(name).and_then(Value::as_array).unwrap_or_default().iter().filter_map(Value::as_object)
 }
 
 pub(super) fn parse(text: &str) -> anyhow::Result<Object> {
@@ -101,21 +95,21 @@ impl Cases {
         Ok(cases)
     }
 
-    pub(super) fn lines(&self) -> anyhow::Result<impl Iterator<Item = anyhow::Result<Object>> + use<>> {
+    pub(super) fn lines(&self) -> anyhow::Result<impl Iterator<Item = anyhow::Result<BacktestCase>> + use<>> {
         let path = self.folder.join(LINES);
         let lines =
             BufReader::new(File::open(&path).with_context(|| format!("cannot read {}", path.display()))?).lines();
         let lines = (1u64..).zip(lines).filter(|(_, line)| !line.as_ref().is_ok_and(|line| line.trim().is_empty()));
         Ok(lines.map(move |(number, line)| {
             line.map_err(anyhow::Error::from)
-                .and_then(|line| parse(&line))
+                .and_then(|line| Ok(BacktestCase::read_lenient(&parse(&line)?)))
                 .with_context(|| format!("{}, line {number}", path.display()))
         }))
     }
 
     /// Returns the path of a saved file. `None` for anything but a file id, so that a case cannot name another file of this machine.
-    pub(super) fn path_of(folder: &Path, file: &Object) -> Option<PathBuf> {
-        Some(folder.join(FILES).join(text(file, "id")?.parse::<FileId>().ok()?.to_string()))
+    pub(super) fn path_of(folder: &Path, file: &CaseFile) -> Option<PathBuf> {
+        Some(folder.join(FILES).join(file.id.parse::<FileId>().ok()?.to_string()))
     }
 
     /// Replaces the cases in the folder.
@@ -154,8 +148,9 @@ impl Cases {
             let page: CasePage = client.get(&format!("{base}/cases?step={}{cursor}", encode(step))).await?;
             for item in &page.items {
                 let mut case = parse(item.get())?;
-                if text(&case, "runId") != Some(&run) {
-                    (runs, run) = (runs + 1, text(&case, "runId").unwrap_or_default().to_owned());
+                let of_case = case.get(BacktestCase::RUN_ID).and_then(Value::as_str);
+                if of_case != Some(&run) {
+                    (runs, run) = (runs + 1, of_case.unwrap_or_default().to_owned());
                 }
                 if runs > runs_max {
                     break 'pages;
@@ -191,11 +186,13 @@ impl Cases {
 
 /// Removes the URLs, which open the files for anybody.
 async fn save_files(client: &Client, folder: &Path, case: &mut Object) -> anyhow::Result<()> {
-    let Some(Value::Array(files)) = case.get_mut("files") else { return Ok(()) };
+    let Some(Value::Array(files)) = case.get_mut(BacktestCase::FILES) else { return Ok(()) };
     for file in files {
-        let Value::Object(file) = file else { continue };
-        let Some((Value::String(url), path)) = file.remove("url").zip(Cases::path_of(folder, file)) else { continue };
-        let failed = |why: String| format!("cannot download the file {}: {why}", text(file, "id").unwrap_or_default());
+        let Value::Object(fields) = file else { continue };
+        let file = CaseFile::read_lenient(fields);
+        fields.remove(CaseFile::URL);
+        let Some((url, path)) = file.url.as_ref().zip(Cases::path_of(folder, &file)) else { continue };
+        let failed = |why: String| format!("cannot download the file {}: {why}", file.id);
         let broken = |error: reqwest::Error| anyhow!(failed(format!("{:#}", anyhow::Error::new(error.without_url()))));
         let mut response = client.http.get(url).send().await.map_err(broken)?;
         if !response.status().is_success() {

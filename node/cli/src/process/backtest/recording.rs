@@ -4,17 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use agentprocess::EvidenceKind;
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Value;
 use anyhow::Context;
 use quorate_proto::actions::{REFERENCE, Reference};
 use quorate_proto::shard::{Evidence, FileCheck, Submission};
 use quorate_proto::tools::{CallOutcome, ToolCall, Try};
+use quorate_proto::views::{BacktestCase, CallEvent, CaseAction};
 use quorate_statemachine::shard::backtest::trial::{Draft, Trial, TrialCall};
 use quorate_statemachine::shard::subject::shorten;
+use quorate_views::Lenient as _;
 use quorate_views::claim::ClaimAnswer;
+use quorate_views::record::Record;
 use quorate_worker::{Replay, Replayed};
 
-use super::cases::{objects, parse, text};
+use super::cases::parse;
 
 /// Maximum length of a value in the report. The comparison uses the whole value.
 pub(super) const SHOWN_MAX: usize = 2000;
@@ -22,7 +25,7 @@ pub(super) const SHOWN_MAX: usize = 2000;
 /// Answers from the journal of a case, and keeps what a try has done.
 pub(super) struct Recording<'a> {
     draft: &'a Draft,
-    case: &'a Object,
+    case: &'a BacktestCase,
     log: Mutex<Log>,
 }
 
@@ -47,21 +50,19 @@ pub(super) struct Log {
     pub(super) unanswered: Vec<String>,
 }
 
-fn read_call(call: &Object) -> ToolCall {
-    let part = |name| call.get(name).and_then(Value::as_object).cloned().unwrap_or_default();
-    let hashed =
-        part("hashed").iter().filter_map(|(name, hash)| Some((name.to_owned(), hash.as_str()?.to_owned()))).collect();
-    ToolCall { tool: text(call, "tool").unwrap_or_default().to_owned(), arguments: part("arguments"), hashed }
+fn read_call(call: &CallEvent) -> ToolCall {
+    let hashed = call.hashed.iter().filter_map(|(name, hash)| Some((name.to_owned(), hash.as_str()?.to_owned())));
+    ToolCall { tool: call.tool.clone(), arguments: call.arguments(), hashed: hashed.collect() }
 }
 
-pub(super) fn recorded_writes(case: &Object) -> Vec<ToolCall> {
-    let may_write = |call: &&Object| call.get("mayWrite").and_then(Value::as_bool) != Some(false);
-    objects(case, "calls").filter(may_write).map(read_call).collect()
+pub(super) fn recorded_writes(case: &BacktestCase) -> Vec<ToolCall> {
+    case.calls().filter(|call| call.may_write != Some(false)).map(|call| read_call(&call.event)).collect()
 }
 
-pub(super) fn recorded_actions(case: &Object) -> Vec<(u32, ToolCall)> {
-    let numbered = |action: &Object| Some((u32::try_from(action.get("action")?.as_u64()?).ok()?, read_call(action)));
-    objects(case, "actions").filter_map(numbered).collect()
+pub(super) fn recorded_actions(case: &BacktestCase) -> Vec<(u32, ToolCall)> {
+    let numbered =
+        |CaseAction { action, tool, arguments }| Some((action?, ToolCall { tool, arguments, hashed: BTreeMap::new() }));
+    case.actions.iter().flatten().cloned().filter_map(numbered).collect()
 }
 
 /// The calls, whose references count the actions from 1. After a rework, a run gives the same list other numbers.
@@ -89,7 +90,7 @@ pub(super) fn show(call: &ToolCall) -> String {
 }
 
 impl<'a> Recording<'a> {
-    pub(super) fn new(draft: &'a Draft, case: &'a Object) -> Self {
+    pub(super) fn new(draft: &'a Draft, case: &'a BacktestCase) -> Self {
         Self { draft, case, log: Mutex::default() }
     }
 
@@ -103,15 +104,9 @@ impl<'a> Recording<'a> {
 
     /// A trial cannot wait for another thread, so each use builds it anew.
     pub(super) fn trial(&self, calls: &[(ToolCall, Try, CallOutcome)]) -> anyhow::Result<Trial<'a>> {
-        let run = text(self.case, "runId").and_then(|run| run.parse().ok()).context("it has no valid runId")?;
-        let data = self
-            .case
-            .get("claim")
-            .and_then(|claim| claim.as_object()?.get(ClaimAnswer::DATA))
-            .context("it has no claim.data")?;
-        let open = self.case.get("openSteps").and_then(Value::as_array).unwrap_or_default();
-        let open: Vec<_> = open.iter().filter_map(|step| Some(step.as_str()?.to_owned())).collect();
-        let mut trial = Trial::new(self.draft, run, data, &open)?;
+        let run = self.case.run_id.as_ref().and_then(|run| run.parse().ok()).context("it has no valid runId")?;
+        let data = self.case.claim.get(ClaimAnswer::DATA).context("it has no claim.data")?;
+        let mut trial = Trial::new(self.draft, run, data, &self.case.open_steps)?;
         for (call, in_try, outcome) in calls {
             trial.begin_call(call, *in_try, *outcome)?;
         }
@@ -132,15 +127,18 @@ impl<'a> Recording<'a> {
         let call = ToolCall { tool: tool.to_owned(), arguments: parse(arguments)?, hashed: BTreeMap::new() };
         let mut trial = if is_write { self.present_trial(log)? } else { self.trial(&[])? };
         let identity = trial.identity(&call, is_write);
-        let same: Vec<_> =
-            objects(self.case, "calls").filter(|old| trial.identity(&read_call(old), is_write) == identity).collect();
+        let same: Vec<_> = self
+            .case
+            .calls()
+            .map(|old| old.event)
+            .filter(|old| trial.identity(&read_call(old), is_write) == identity)
+            .collect();
         // A tool can answer a repeated call differently.
         let made = log.made.entry(identity).or_default();
-        let old =
-            same.get(*made).or(same.last()).filter(|old| old.get("resultCut").and_then(Value::as_bool) == Some(false));
-        let answer = match old.and_then(|old| text(old, "outcome").zip(text(old, "result"))) {
-            Some(("done", result)) => Replayed::Done(result.to_owned()),
-            Some((_, result)) => Replayed::Failed(result.to_owned()),
+        let old = same.get(*made).or(same.last()).filter(|old| old.result_cut == Some(false));
+        let answer = match old.and_then(|old| old.outcome.as_str().zip(old.result.clone())) {
+            Some((outcome, result)) if outcome == CallOutcome::Done.as_str() => Replayed::Done(result),
+            Some((_, result)) => Replayed::Failed(result),
             None => Replayed::NoAnswer,
         };
         if is_write {
@@ -177,14 +175,12 @@ impl<'a> Recording<'a> {
     }
 
     fn check(&self, submission: &str) -> anyhow::Result<Vec<String>> {
-        let given = parse(submission)?;
-        let evidence = objects(&given, "evidence").map(|item| Evidence {
-            kind: if text(item, "kind") == Some("file") { EvidenceKind::File } else { EvidenceKind::Link },
-            reference: text(item, "ref").unwrap_or_default().to_owned(),
+        let Record { output, evidence, summary, next, reason, .. } = Record::read_lenient(&parse(submission)?);
+        let evidence = evidence.into_iter().flatten().map(|item| Evidence {
+            kind: if item.is_file() { EvidenceKind::File } else { EvidenceKind::Link },
+            reference: item.reference,
             file: FileCheck::NotAFile,
         });
-        let [summary, next, reason] = ["summary", "next", "reason"].map(|name| text(&given, name).map(str::to_owned));
-        let output = given.get("output").and_then(Value::as_object).cloned();
         let submission = Submission { output, evidence: Some(evidence.collect()), summary, next, reason };
         let mut log = self.log();
         let Some(refused) = self.present_trial(&log)?.submit(&submission)? else { return Ok(Vec::new()) };

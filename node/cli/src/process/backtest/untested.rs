@@ -7,7 +7,7 @@ use agentprocess::json::{Object, Value, canonical};
 use agentprocess::{Process, yaml_file};
 use anyhow::Context;
 
-use super::cases::{BINDINGS, Cases, objects, text};
+use super::cases::{BINDINGS, Cases};
 use crate::process::bindings::{read_bindings, read_offline};
 use crate::process::file::ProcessFile;
 
@@ -60,8 +60,9 @@ fn process_parts(file: &[u8], tested_step: &str) -> anyhow::Result<Parts> {
     let frontmatter = read_yaml(&lines.join("\n"))?;
     let mut parts = Parts::new();
     let mut ids = Vec::new();
-    for step in objects(&frontmatter, "steps") {
-        let id = text(step, "id").unwrap_or_default();
+    let steps = frontmatter.get("steps").and_then(Value::as_array).unwrap_or_default();
+    for step in steps.iter().filter_map(Value::as_object) {
+        let id = step.get("id").and_then(Value::as_str).unwrap_or_default();
         ids.push(Value::from(id));
         if id == tested_step {
             let others = step.iter().filter(|(key, _)| !TESTED_KEYS.contains(key));

@@ -12,6 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use percent_encoding::percent_decode_str;
 use quorate_service::api::envelope::invalid;
 use quorate_service::api::{StartFields, ToolId};
+use quorate_views::server;
 use serde::de::IgnoredAny;
 
 use super::client::{Client, refuse_encoded};
@@ -143,7 +144,7 @@ async fn upload(client: &Client, request: &str, input: &str, file: &Upload<'_>) 
         failure
     })?;
     let stored: serde_json::Value = serde_json::from_str(stored.data()).map_err(|_| Failure::internal())?;
-    Ok(stored["id"].to_string())
+    Ok(stored[server::Upload::ID].to_string())
 }
 
 #[cfg(test)]

@@ -11,6 +11,8 @@ use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
 use quorate_proto::shard::{Action, Decision, Submission, Write};
 use quorate_proto::{Caller, Evaluation, Refusal, RunRevision};
 use quorate_statemachine::shard::read::{self, EvaluationInput};
+use quorate_views::Fields as _;
+use quorate_views::record::{Evidence, Record};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::route::group_of;
@@ -53,7 +55,7 @@ impl Api {
 fn evaluator_request(material: EvaluationInput, submission: Option<&Submission>) -> EvaluatorRequest {
     let mut json = Object::new();
     json.set("instructions", material.instructions).set("body", material.body).set("data", material.data);
-    json.set("submission", submission.map(submission_json));
+    json.set(EvaluatorRequest::SUBMISSION, submission.map(submission_json));
     json.set("questions", material.questions.iter().map(question_json).collect::<Vec<_>>());
     EvaluatorRequest { questions: material.questions, json }
 }
@@ -68,18 +70,18 @@ fn submission(action: &Action) -> Option<&Submission> {
 
 /// The evidence contains references only, never the files.
 fn submission_json(submission: &Submission) -> Object {
-    let evidence = submission.evidence.iter().flatten().map(|item| {
-        let mut fields = Object::new();
-        fields.set("kind", item.kind.as_str()).set("ref", item.reference.as_str());
-        fields.into()
+    let Submission { output, evidence, summary, next, reason } = submission.clone();
+    let evidence = evidence.into_iter().flatten().map(|item| Evidence {
+        kind: item.kind.as_str().to_owned(),
+        reference: item.reference,
+        sha256: None,
+        url: None,
     });
-    let mut json = Object::new();
-    json.set("output", submission.output.clone().unwrap_or_default()).set("evidence", evidence.collect::<Vec<Value>>());
-    for (name, text) in [("summary", &submission.summary), ("next", &submission.next), ("reason", &submission.reason)] {
-        if let Some(text) = text {
-            json.set(name, text.as_str());
-        }
-    }
+    let output = Some(output.unwrap_or_default());
+    let mut json =
+        Record { output, evidence: Some(evidence.collect()), summary, next, reason, ..Record::default() }.into_object();
+    json.remove(Record::BY);
+    json.remove(Record::AT);
     json
 }
 

@@ -15,6 +15,7 @@ use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_views::View;
 use quorate_views::call_reply::{CallReply, Proposed, RecordedResult, Waiting};
 use quorate_views::claim::{ClaimAnswer, Extensions, Renewal};
+use quorate_views::run::EventAnswer;
 use quorate_views::server::Upload;
 
 use super::call::Call;
@@ -176,9 +177,7 @@ impl Api {
                 let token = self.token(&call.caller.org, &claim).await?;
                 return Ok(Renewal { token, expires_at: claim.expires.to_string() }.into_json());
             }
-            Reply::EventSent { consumed_by } => {
-                data.set("consumedBy", consumed_by);
-            }
+            Reply::EventSent { consumed_by } => return Ok(EventAnswer { run_id: None, consumed_by }.into_json()),
             Reply::Uploaded { file, sha256, bytes } => {
                 return Ok(Upload { id: file.to_string(), sha256: hex(&sha256), bytes }.into_json());
             }

@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use agentprocess::json::{Object, Value};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_model::admin::{CasePage, CaseQuery, RunQuery};
+use quorate_proto::views::{BacktestCase, CaseFile};
 use quorate_proto::{Caller, FeatureLevels, Query, QueryAnswer, Refusal, RunId};
-use quorate_views::Lenient;
 use quorate_views::claim::{ClaimAnswer, Extensions};
+use quorate_views::run::ListedRun;
+use quorate_views::{Lenient, View as _};
 use serde_json::value::RawValue;
 
 use crate::api::Api;
@@ -24,10 +26,12 @@ impl Api {
         let search =
             RunQuery { process: Some(process.to_owned()), cursor: query.cursor.clone(), ..RunQuery::default() };
         let found = self.search_runs(reader, &search, RUNS_PER_PAGE).await?;
-        let runs: Vec<RunId> = found.items.iter().filter_map(|run| run.get("id")?.as_str()?.parse().ok()).collect();
+        let runs: Vec<RunId> =
+            found.items.iter().filter_map(|run| run.get(ListedRun::ID)?.as_str()?.parse().ok()).collect();
         let of_runs = stream::iter(runs).map(|run| self.cases_of_run(reader, run, &query.step));
         let of_runs: Vec<_> = of_runs.buffered(AT_ONCE).try_collect().await?;
-        let runs: Vec<_> = of_runs.iter().filter_map(|cases| cases.first()?.get("runId")?.as_str()).collect();
+        let runs: Vec<_> =
+            of_runs.iter().filter_map(|cases| cases.first()?.get(BacktestCase::RUN_ID)?.as_str()).collect();
         if !runs.is_empty() {
             self.note(
                 reader,
@@ -50,7 +54,7 @@ impl Api {
             return Err(retry("unexpected answer of the shard"));
         };
         for case in &mut cases {
-            let Some(Value::Object(claim)) = case.get_mut("claim") else { continue };
+            let Some(Value::Object(claim)) = case.get_mut(BacktestCase::CLAIM) else { continue };
             claim.remove(ClaimAnswer::EXPIRES_AT);
             if let Some(Value::Object(extensions)) = claim.get_mut(ClaimAnswer::EXTENSIONS) {
                 extensions.remove(Extensions::RECEIPT);
@@ -58,13 +62,12 @@ impl Api {
             }
             let cited = cited_files(claim);
             let files = self.describe_files(&reader.org, cited).await?;
-            case.set("files", files);
+            case.set(BacktestCase::FILES, files.into_json());
         }
         Ok(cases)
     }
 
-    /// A file that retention has deleted has only its id and its step.
-    async fn describe_files(&self, org: &str, cited: Vec<(Option<String>, String)>) -> Result<Vec<Value>, Refusal> {
+    async fn describe_files(&self, org: &str, cited: Vec<(Option<String>, String)>) -> Result<Vec<CaseFile>, Refusal> {
         if cited.is_empty() {
             return Ok(Vec::new());
         }
@@ -72,14 +75,14 @@ impl Api {
         let key = self.signing_key().await?;
         let signer = self.own_signer(org, &key);
         let describe = |(step, id): (Option<String>, String)| {
-            let mut file = Object::new();
-            file.set("id", id.as_str()).set("step", step);
-            if let Some(info) = infos.get(&id) {
-                file.set("name", info.name.as_str())
-                    .set("contentType", info.content_type.as_str())
-                    .set("url", signer.url(&id));
+            let info = infos.get(&id);
+            CaseFile {
+                step,
+                name: info.map(|info| info.name.clone()),
+                content_type: info.map(|info| info.content_type.clone()),
+                url: info.map(|_| signer.url(&id)),
+                id,
             }
-            Value::from(file)
         };
         Ok(cited.into_iter().map(describe).collect())
     }

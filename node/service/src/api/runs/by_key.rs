@@ -4,6 +4,8 @@ use agentprocess::json::{Object, Value};
 use quorate_proto::shard::{Action, Write};
 use quorate_proto::{Caller, FeatureLevels, GroupId, KeyHolder, Query, QueryAnswer, Refusal, Reply, RunId};
 use quorate_statemachine::shard::run_keys::{key_id, key_text, no_open_run};
+use quorate_views::View as _;
+use quorate_views::run::EventAnswer;
 use sha2::{Digest, Sha256};
 
 use crate::api::calls::arguments::Arguments;
@@ -55,9 +57,7 @@ impl Api {
         };
         match self.unless_removed(Box::pin(self.coordinate(write, shard))).await? {
             Ok(Reply::EventSentTo { run, consumed_by }) => {
-                let mut result = Object::new();
-                result.set("runId", run.to_string()).set("consumedBy", consumed_by);
-                Ok(result.into())
+                Ok(EventAnswer { run_id: Some(run.to_string()), consumed_by }.into_json())
             }
             Err(ToolError::Refused(refusal)) => Err(refusal),
             Ok(_) | Err(ToolError::RetryInShard(_)) => Err(retry("unexpected reply of the shard")),

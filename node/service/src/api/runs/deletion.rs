@@ -1,7 +1,7 @@
 //! What operators do about deletion: erase a run, and see what retention deletes.
 
-use agentprocess::json::Value;
 use agentprocess::time::{Span, Timestamp};
+use quorate_model::admin::FoundRun;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::retention::{ExpiredRuns, Rules};
 use quorate_proto::shard::ShardCommand;
@@ -11,7 +11,7 @@ use quorate_statemachine::catalog::executed;
 use crate::api::Api;
 use crate::api::access::server_reader;
 use crate::api::calls::route::group_of;
-use crate::api::envelope::retry;
+use crate::api::envelope::{retry, typed};
 use crate::api::lists::query::QUERY_LIMIT;
 
 impl Api {
@@ -52,22 +52,21 @@ impl Api {
     /// Refuses a run that cannot be erased. Returns the name of its process.
     pub async fn check_erasure(&self, org: &str, run: RunId) -> Result<String, Refusal> {
         self.require_deletion_level().await?;
-        let found = self.find_run(&server_reader(org), run).await?;
-        let text = |name| found.get(name).and_then(Value::as_str).unwrap_or_default();
-        let (issue, message) = if found.get("legalHold") == Some(&Value::Bool(true)) {
+        let found: FoundRun = typed(&self.find_run(&server_reader(org), run).await?)?;
+        let (issue, message) = if found.legal_hold {
             (
                 "held",
                 format!(
                     "Run {run} has a legal hold. If it is no longer needed: quorate runs release {run} --reason TEXT"
                 ),
             )
-        } else if matches!(text("state"), "active" | "waiting") {
+        } else if matches!(&*found.state, "active" | "waiting") {
             ("not_ended", format!("Run {run} has not ended. Cancel it first: quorate runs cancel {run} --reason TEXT"))
         } else if self.run_calls(&server_reader(org), run, None).await?.calls.iter().any(|call| call.unsettled) {
             let advice = format!("Say first whether it happened. To see it: quorate runs calls {run}");
             ("unsettled_call", format!("Run {run} has a tool call of unknown outcome. {advice}"))
         } else {
-            return Ok(text("process").to_owned());
+            return Ok(found.process);
         };
         Err(Refusal::new(Code::Conflict, message).with_issues(vec![issue.to_owned()]))
     }

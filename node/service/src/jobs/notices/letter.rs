@@ -14,9 +14,10 @@ use quorate_model::sentence::{after, quantity, subject_name};
 use quorate_model::view::instruction::{Values, plain, quoted};
 use quorate_model::view::shown::{self, AnyFormat, one_line as cut};
 use quorate_model::view::shown::{FormatWithNames, FormatWithTitles};
-use quorate_model::view::{self, NoticeDetails, RunData, RunView, WorkItem, held_call};
+use quorate_model::view::{self, RunData, RunView, WorkItem, held_call};
 use quorate_proto::shard::Notification;
 use quorate_proto::titles::Titles;
+use quorate_proto::views::NoticeDetails;
 use quorate_proto::{Caller, WorkItemId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::questions::offers;
@@ -24,6 +25,7 @@ use quorate_statemachine::shard::submission::blind;
 use quorate_statemachine::shard::tools::masking::Secrets;
 use quorate_statemachine::shard::{Definitions, read, reminders, repeated_leases};
 use quorate_statemachine::store::Fatal;
+use quorate_views::View as _;
 
 use super::{allowed, answers};
 use crate::api::Names;
@@ -67,7 +69,7 @@ pub(super) fn write_letter(
     let (mut items, mut more, mut seen, mut is_reminder) = (Vec::new(), 0, BTreeSet::new(), true);
     let mut all = Vec::new();
     for notice in notices {
-        let details: NoticeDetails = view::read(&notice.details).map_err(|error| unreadable(notice, &error))?;
+        let details = NoticeDetails::from_json(&notice.details).map_err(|error| unreadable(notice, &error))?;
         let id = details.item.as_ref().and_then(|id| id.parse().ok()).filter(|_| notice.kind != repeated_leases::KIND);
         let is_reassigned = id.map_or(Ok(false), |id| reminders::is_reassigned(state, notice, id))?;
         all.push((is_reassigned, notice, details));
@@ -285,6 +287,6 @@ fn moment(at: Timestamp, zone: &TimeZone) -> String {
     shown::strftime(at, zone, "%a %-d %b %Y, %H:%M %Z")
 }
 
-fn unreadable(notice: &Notification, error: &serde_json::Error) -> Fatal {
+fn unreadable(notice: &Notification, error: &impl std::fmt::Display) -> Fatal {
     Fatal(format!("run {}: cannot read the data for a notice: {error}", notice.run))
 }

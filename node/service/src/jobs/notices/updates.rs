@@ -1,7 +1,6 @@
 //! Messages that ask for no single decision: many items were reassigned, a run has ended, somebody wants to stop one, or nobody may
 //! approve. They become part of the letter about work, if the receiver gets one at the same time.
 
-use agentprocess::json::Value;
 use askama::Template;
 use quorate_env::delivery::{Item, Letter};
 use quorate_model::admin::{FoundRun, RunCalls};
@@ -10,6 +9,7 @@ use quorate_model::view;
 use quorate_model::view::instruction::quoted;
 use quorate_model::view::shown::one_line as cut;
 use quorate_proto::shard::Notification;
+use quorate_proto::views::NoticeDetails;
 use quorate_proto::{Query, QueryAnswer, WorkItemId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::people::follow_up::{self, ANSWER, POSSIBLY_TWICE, QUESTION};
@@ -60,7 +60,7 @@ pub(super) fn is_about_process(notice: &Notification) -> bool {
 }
 
 pub(super) fn work_item(notice: &Notification) -> Option<WorkItemId> {
-    notice.details.as_object()?.get("item")?.as_str()?.parse().ok()
+    NoticeDetails::of(&notice.details).item?.parse().ok()
 }
 
 pub(super) fn is_update(notice: &Notification) -> bool {
@@ -124,16 +124,15 @@ fn item(
     };
     let unreadable = |error| Fatal(format!("run {}: cannot read the data for a notice: {error}", notice.run));
     let run: FoundRun = view::read(&row.item).map_err(unreadable)?;
-    let detail = |name: &str| notice.details.as_object().and_then(|details| details.get(name));
-    let by = detail("by").and_then(Value::as_str).unwrap_or_default();
-    let mut note = detail("reason").and_then(Value::as_str).map(|reason| format!("{by}: {reason}"));
+    let details = NoticeDetails::of(&notice.details);
+    let mut note = details.reason.map(|reason| format!("{}: {reason}", details.by.unwrap_or_default()));
     let name =
         run.subject.as_ref().map_or_else(|| titles.process(&run.process), |it| subject_name(&it.field, &it.value));
     let mut url = format!("{public_url}/runs/{}", run.id);
     let ask = match notice.kind.as_str() {
         "work_reassigned" => {
             url = format!("{public_url}/");
-            format!("{} work items are reassigned to you", detail("count").and_then(Value::as_u64).unwrap_or_default())
+            format!("{} work items are reassigned to you", details.count.unwrap_or_default())
         }
         "stop_requested" if run.stop_request.is_none() => return Ok(None),
         "stop_requested" => format!("Request to stop a run: {name}"),
@@ -155,7 +154,7 @@ fn item(
             format!("{ask}: {name}")
         }
         QUESTION | ANSWER => {
-            let revision = detail("revision").and_then(Value::as_u64).unwrap_or_default();
+            let revision = details.revision.unwrap_or_default();
             let (comment, by) = follow_up::comment(state, notice.run, revision)?;
             let file = comment.file.map(|file| format!(" (with the file {})", file.name)).unwrap_or_default();
             note = Some(format!("{}{file}", quoted(&cut(&comment.text, TEXT_MAX - 2))));
@@ -247,21 +246,21 @@ fn about_calls(
     }
 }
 
-fn about_process(Notification { kind, process, details, .. }: &Notification, title: &str, public_url: &str) -> Item {
-    let detail = |name: &str| details.as_object().and_then(|details| details.get(name));
-    let text = |name: &str| detail(name).and_then(Value::as_str).unwrap_or_default();
+fn about_process(notice: &Notification, title: &str, public_url: &str) -> Item {
+    let Notification { kind, process, .. } = notice;
+    let NoticeDetails { by, webhook, protected, weaker, .. } = NoticeDetails::of(&notice.details);
+    let by = by.unwrap_or_default();
     let (ask, page) = if kind == WEBHOOK_REFUSES {
         (
-            format!("The webhook {} of {title} keeps refusing deliveries", text("webhook")),
+            format!("The webhook {} of {title} keeps refusing deliveries", webhook.unwrap_or_default()),
             format!("/{process}/webhooks"),
         )
     } else if kind == DRAFT_SUGGESTED {
-        (cut(&format!("{} suggests a draft of {title}", text("by")), TEXT_MAX), String::new())
+        (cut(&format!("{by} suggests a draft of {title}"), TEXT_MAX), String::new())
     } else {
-        let verb = if detail("protected").and_then(Value::as_bool) == Some(true) { "agrees to" } else { "sets" };
-        (cut(&format!("{} {verb} weaker rules for {title}", text("by")), TEXT_MAX), format!("/{process}/bindings"))
+        let verb = if protected == Some(true) { "agrees to" } else { "sets" };
+        (cut(&format!("{by} {verb} weaker rules for {title}"), TEXT_MAX), format!("/{process}/bindings"))
     };
-    let lines = detail("weaker").and_then(Value::as_array).unwrap_or_default().iter().filter_map(Value::as_str);
     Item {
         title: ask.clone(),
         ask,
@@ -272,7 +271,7 @@ fn about_process(Notification { kind, process, details, .. }: &Notification, tit
         due: None,
         is_overdue: false,
         facts: Vec::new(),
-        notes: lines.take(UPDATES_MAX).map(|line| cut(line, TEXT_MAX)).collect(),
+        notes: weaker.iter().flatten().take(UPDATES_MAX).map(|line| cut(line, TEXT_MAX)).collect(),
         then: Vec::new(),
         allows: None,
     }
