@@ -35,10 +35,20 @@ pub struct Issue {
     pub line: Option<usize>,
 }
 
+impl Issue {
+    const LINE: &str = "line ";
+
+    /// Splits the text of an issue into its line number and the rest. `None` if it names no line.
+    pub fn split_line(text: &str) -> Option<(usize, &str)> {
+        let (line, rest) = text.strip_prefix(Self::LINE)?.split_once(": ")?;
+        Some((line.parse().ok()?, rest))
+    }
+}
+
 impl std::fmt::Display for Issue {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         if let Some(line) = self.line {
-            write!(f, "line {line}: ")?;
+            write!(f, "{}{line}: ", Self::LINE)?;
         }
         write!(f, "{}: {}", self.path, self.message)
     }

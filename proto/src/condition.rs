@@ -5,6 +5,9 @@ use std::fmt;
 use agentprocess::json::{Object, Value};
 use serde::{Deserialize, Serialize};
 
+/// The verb of a comparison. An explanation puts the found value after it.
+const IS: &str = "is ";
+
 /// One check judges at most this many values, in all actions together.
 pub const VALUES_MAX: usize = 10_000;
 
@@ -149,13 +152,13 @@ impl Comparison {
     pub fn predicate_with(&self, value: &str) -> String {
         match self.relation {
             _ if split_need_path(&self.path).is_some() => "meets its approval_if".to_owned(),
-            Relation::Equals => format!("is {value}"),
-            Relation::NotEquals => format!("is not {value}"),
+            Relation::Equals => format!("{IS}{value}"),
+            Relation::NotEquals => format!("{IS}not {value}"),
             Relation::Exists if self.value == Value::Bool(true) => "has a value".to_owned(),
             Relation::Exists => "has no value".to_owned(),
             Relation::Contains => format!("contains {value}"),
             other @ (Relation::Above | Relation::AtLeast | Relation::Below | Relation::AtMost | Relation::OneOf) => {
-                format!("is {} {value}", other.name().replace('_', " "))
+                format!("{IS}{} {value}", other.name().replace('_', " "))
             }
         }
     }
@@ -167,7 +170,7 @@ impl Comparison {
             return format!("{label} is not known.");
         }
         let predicate = self.predicate();
-        match found.zip(predicate.strip_prefix("is ")) {
+        match found.zip(predicate.strip_prefix(IS)) {
             Some((value, _)) if self.relation == Relation::Equals => format!("{label} is {}.", for_people(value)),
             Some((value, limit)) => format!("{label} is {}, {limit}.", for_people(value)),
             None => format!("{label} {predicate}."),

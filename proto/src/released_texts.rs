@@ -12,7 +12,8 @@
 //! ```
 //!
 //! The words around such a text can change. A new reason gets a variant or a field, and no text here. The notes of questions from
-//! earlier releases are frozen in `statemachine/src/shard/questions/released`.
+//! earlier releases are frozen in `statemachine/src/shard/questions/released`, and the texts that the worker reads in
+//! [`quorate_views::texts`].
 
 use agentprocess::FieldType;
 
@@ -114,6 +115,18 @@ pub const STEP_CHANGED: &str = "The step has just changed. Send the same call wi
 /// The end of the catalog's stored refusal to change a removed node.
 pub const ADD_AGAIN_ADVICE: &str = "To add it again, start it with an empty data folder.";
 
+/// The words of a refusal with `retry` that the sender of a webhook gets as "delivery".
+pub const SAME_CALL: &str = "call with the same requestId";
+
+/// The start of an issue of submitted work that lacks a required call.
+pub const CALLS_ISSUE: &str = "calls: ";
+/// The start of an issue about the proposed or unfinished actions of a step.
+pub const ACTIONS_ISSUE: &str = "actions: ";
+/// The start of an issue with a model's answer to a question of a check.
+pub const CHECK_ISSUE: &str = "check: ";
+/// The start of an issue about one item of evidence. Its reference follows.
+pub const EVIDENCE_ISSUE: &str = "evidence ";
+
 /// What an issue of a call says about its argument. The protocol defines these words, and `agentprocess` writes those about fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ArgumentIssue<'a> {
@@ -148,6 +161,16 @@ impl<'a> ArgumentIssue<'a> {
             _ => message.strip_prefix("expected ").and_then(FieldType::from_name).map_or(Self::Other, Self::WrongType),
         }
     }
+}
+
+/// The start of the note of a step whose run an owner must confirm after a restore.
+pub const WAITS: &str = "This run waits for an owner after a restore.";
+/// The start of the note of a step that may have acted before a restore.
+pub const NEEDS_CHECK: &str = "This step needs a check after a restore.";
+
+/// Whether a text has the words with which both of these sentences end.
+pub fn mentions_restore(text: &str) -> bool {
+    text.contains("after a restore.")
 }
 
 /// The reason of the reassignment with which a member takes the work item of a group.

@@ -10,6 +10,7 @@ use futures_util::future::BoxFuture;
 use quorate_views::call_reply::CallReply;
 use quorate_views::claim::{Renewal, TakeAnswer};
 use quorate_views::run::{RunAnswer, Step};
+use quorate_views::texts::MarkedNote;
 use quorate_views::work_item::Handoff;
 use serde::Deserialize;
 use serde::de::Error as _;
@@ -42,7 +43,7 @@ pub struct Lease<'a> {
     /// Locked during each call that uses the token, since a renewal invalidates it.
     current: Mutex<Grant>,
     /// Names the last return of the step in the marker of a progress note.
-    since: String,
+    since: Option<String>,
     /// The number of leases that expired before this one.
     pub expiries: u32,
     pub progress: Arc<Progress>,
@@ -107,12 +108,12 @@ impl<'a> Lease<'a> {
     /// The protocol does not count expired leases. So each progress note starts with `[claim N]`, which the next worker
     /// finds in its handoff. This removes that marker from the task. The count restarts when a person returns the step.
     pub fn new(worker: &'a Worker, task: &mut Task, requested_at: Instant) -> Self {
-        let since = task.returned_at().map(|at| format!(" since {at}")).unwrap_or_default();
+        let since = task.returned_at().map(str::to_owned);
         let note = task.claim.handoff[Handoff::PROGRESS].as_str().unwrap_or_default().to_owned();
-        let (expiries, earlier) = match note.strip_prefix("[claim ").and_then(|rest| rest.split_once(']')) {
-            Some((count, earlier)) => {
-                task.claim.handoff[Handoff::PROGRESS] = earlier.trim_start().into();
-                (count.strip_suffix(&since).and_then(|count| count.parse().ok()).unwrap_or(0), earlier.trim_start())
+        let (expiries, earlier) = match MarkedNote::read(&note) {
+            Some(marked) => {
+                task.claim.handoff[Handoff::PROGRESS] = marked.text.into();
+                (marked.count.filter(|_| marked.since == since.as_deref()).unwrap_or(0), marked.text)
             }
             None => (0, note.as_str()),
         };
@@ -267,7 +268,7 @@ impl<'a> Lease<'a> {
     }
 
     fn marked(&self, expiries: u32, note: &str) -> String {
-        format!("[claim {expiries}{}] {note}", self.since).trim_end().to_owned()
+        MarkedNote::write(expiries, self.since.as_deref(), note)
     }
 
     /// The valid token, if the lease has not ended.

@@ -1,6 +1,7 @@
 //! Puts what became of a call into an MCP result, for an agent at a gateway or for a workflow.
 
 use quorate_views::envelope::RefusalView;
+use quorate_views::texts::{DO_NOT_CALL, OR_ESCALATE};
 use rmcp::model::{CallToolResult, ContentBlock};
 use serde_json::json;
 
@@ -25,7 +26,7 @@ pub fn not_made(reason: &str) -> CallToolResult {
 
 /// A refusal for an agent that has no step to escalate.
 pub fn without_step(reason: &str) -> String {
-    reason.replace("Do not make this call. ", "").replace(", or escalate.", ".")
+    reason.replace(DO_NOT_CALL, "").replace(OR_ESCALATE, ".")
 }
 
 /// Returns a `forbidden` envelope, for a tool of the protocol.

@@ -57,6 +57,9 @@ pub struct Mismatch {
 }
 
 impl Mismatch {
+    /// The words before the name of a missing field. The errors of serde have the same.
+    pub const MISSING_FIELD: &str = "missing field `";
+
     /// `what` is a phrase such as "a string".
     pub fn expected(what: &'static str) -> Self {
         Self { path: Vec::new(), expected: Some(what) }
@@ -77,8 +80,10 @@ impl fmt::Display for Mismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let join = |path: &[&str]| path.iter().rev().copied().collect::<Vec<_>>().join(".");
         match (self.expected, &self.path[..]) {
-            (None, [field, outer @ ..]) if !outer.is_empty() => write!(f, "{}: missing field `{field}`", join(outer)),
-            (None, path) => write!(f, "missing field `{}`", join(path)),
+            (None, [field, outer @ ..]) if !outer.is_empty() => {
+                write!(f, "{}: {}{field}`", join(outer), Self::MISSING_FIELD)
+            }
+            (None, path) => write!(f, "{}{}`", Self::MISSING_FIELD, join(path)),
             (Some(what), []) => write!(f, "expected {what}"),
             (Some(what), path) => write!(f, "field `{}` is not {what}", join(path)),
         }

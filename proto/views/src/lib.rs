@@ -58,6 +58,7 @@ pub mod record;
 pub mod report;
 pub mod run;
 pub mod server;
+pub mod texts;
 pub mod tool_rule;
 pub mod work_item;
 

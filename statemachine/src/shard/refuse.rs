@@ -1,6 +1,6 @@
 //! The errors of commands, and the refusals that several commands share.
 
-use quorate_proto::released_texts::RUN_NOT_FOUND;
+use quorate_proto::released_texts::{RUN_NOT_FOUND, SAME_CALL};
 use quorate_proto::{Code, ReachedLimit, Refusal, RunId, UsageLimit};
 
 use super::run::event::Event;
@@ -92,8 +92,9 @@ pub fn not_evaluated() -> Refusal {
 }
 
 pub fn low_space() -> Refusal {
-    let message = "The server's disk is nearly full, so it accepts no new runs and files now. Tell its operator, and send the \
-                   same call with the same requestId later.";
+    let message = format!(
+        "The server's disk is nearly full, so it accepts no new runs and files now. Tell its operator, and send the same {SAME_CALL} later."
+    );
     Refusal::new(Code::Retry, message)
 }
 
@@ -105,7 +106,7 @@ pub fn limit_reached(org: &str, ReachedLimit { limit, used, max }: ReachedLimit)
     };
     let name = limit.name();
     let message = format!(
-        "The organization {org} {usage}, and its limit is {max}. Existing runs continue. Send the same call with the same requestId \
+        "The organization {org} {usage}, and its limit is {max}. Existing runs continue. Send the same {SAME_CALL} \
          when {later}, or ask an operator of the server to raise organizations.{org}.limits.{name} in the settings."
     );
     Refusal::new(Code::Retry, message).with_issues(vec![format!("{name}_limit")])
@@ -113,8 +114,9 @@ pub fn limit_reached(org: &str, ReachedLimit { limit, used, max }: ReachedLimit)
 
 /// The refusal while work that another call submitted waits for its evaluation (CHK-CONCURRENT).
 pub fn evaluation_running() -> Refusal {
-    let message = "A model is checking work that was submitted for this step. Send the same call with the same requestId \
-                   again in a few seconds.";
+    let message = format!(
+        "A model is checking work that was submitted for this step. Send the same {SAME_CALL} again in a few seconds."
+    );
     Refusal::new(Code::Retry, message)
 }
 

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use agentprocess::json;
 use jsonschema::error::{TypeKind, ValidationErrorKind};
 use jsonschema::{JsonType, ValidationError};
+use quorate_views::texts::OR_ESCALATE;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
@@ -62,7 +63,7 @@ pub fn mismatch(
     }
     let issues: Vec<_> = issues.iter().take(ISSUES_MAX).map(|issue| shorten(issue, ISSUE_CHARS)).collect();
     (!issues.is_empty()).then(|| {
-        format!("The arguments do not fit the schema of the tool: {}. Correct them, or escalate.", issues.join("; "))
+        format!("The arguments do not fit the schema of the tool: {}. Correct them{OR_ESCALATE}", issues.join("; "))
     })
 }
 

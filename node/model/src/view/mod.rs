@@ -25,7 +25,7 @@ pub mod visible;
 use std::fmt::Display;
 
 use agentprocess::json::{self, DEPTH_MAX, Object, Value};
-use quorate_views::View;
+use quorate_views::{Mismatch, View};
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
@@ -49,7 +49,7 @@ pub fn read<T: DeserializeOwned>(json: &impl Display) -> serde_json::Result<T> {
     serde_json::from_str(&json.to_string()).map_err(|error| {
         // The name of a missing field is ours. So are the places before it, such as `step pay: `.
         let text = error.to_string();
-        if text.split_once("missing field `").is_some_and(|(places, _)| !places.contains(['"', '`'])) {
+        if text.split_once(Mismatch::MISSING_FIELD).is_some_and(|(places, _)| !places.contains(['"', '`'])) {
             return error;
         }
         serde_json::Error::custom(format!("byte {} does not fit {}", error.column(), std::any::type_name::<T>()))

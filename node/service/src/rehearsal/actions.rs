@@ -8,6 +8,7 @@ use quorate_proto::Reply;
 use quorate_proto::controls::Controls;
 use quorate_proto::shard::{Action, Token};
 use quorate_proto::tools::{CallEntry, ToolCall, ToolRules, Try};
+use quorate_views::texts::DO_NOT_CALL;
 
 use super::shard::{Shard, State, agent};
 use super::{MoveError, invalid, turns};
@@ -53,7 +54,7 @@ pub(super) fn propose(shard: &mut Shard, token: &Token, turn: &Turn, calls: &[Pr
             Ok(Reply::Proposed { .. }) => {}
             Ok(_) => return Err(issue("this call only reads, so it is no action; remove it")),
             Err(MoveError::Refused(refusal)) => {
-                return Err(issue(refusal.message.trim_start_matches("Do not make this call. ")));
+                return Err(issue(refusal.message.trim_start_matches(DO_NOT_CALL)));
             }
             Err(fatal @ MoveError::Fatal(_)) => return Err(fatal),
         }

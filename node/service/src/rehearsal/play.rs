@@ -6,6 +6,7 @@ use quorate_model::rehearsal::{Move, MoveKind, PlayedVerdict, Turn};
 use quorate_model::sentence::{quantity, title};
 use quorate_model::view::{Change, Record, RunView, WorkItem};
 use quorate_proto::controls::Controls;
+use quorate_proto::released_texts::CHECK_ISSUE;
 use quorate_proto::shard::{Action, Decide, Decision, Evidence, FileCheck, ShardCommand, Submission, Token, Write};
 use quorate_proto::{Caller, Code, Reply};
 use quorate_statemachine::shard::timer::timers;
@@ -208,7 +209,7 @@ impl<'a> Player<'a> {
             Ok(_) if check.advisory => " It is advisory, so the run goes on.",
             Ok(_) => " A person decides.",
             Err(MoveError::Refused(refusal))
-                if refusal.code == Code::Retry || refusal.issues.iter().any(|issue| issue.starts_with("check: ")) =>
+                if refusal.code == Code::Retry || refusal.issues.iter().any(|issue| issue.starts_with(CHECK_ISSUE)) =>
             {
                 " The work must be submitted again."
             }

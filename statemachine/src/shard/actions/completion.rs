@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use agentprocess::json::Object;
 use agentprocess::{Process, StepIndex, StepKind, Target};
 use quorate_proto::FeatureLevels;
+use quorate_proto::released_texts::ACTIONS_ISSUE;
 use quorate_proto::tools::ToolRules;
+use quorate_views::texts::OR_ESCALATE;
 
 use super::plan::{Action, List, Plan};
 use super::state::State;
@@ -40,13 +42,13 @@ pub(crate) fn issues(
     if !change.head.test {
         let queue = plan.queue(facts, step);
         if let Some(number) = state::unfinished(facts, &queue)?.first() {
-            issues.push(format!("Action {number} is not done. Make it, or escalate."));
+            issues.push(format!("Action {number} is not done. Make it{OR_ESCALATE}"));
         }
         if queue.is_empty() && !required_tools(&rules, &facts.process.steps[step].id).is_empty() {
             issues.push("No action was proposed for this step. Escalate it.".to_owned());
         }
     }
-    Ok(issues.into_iter().map(|issue| format!("actions: {issue}")).collect())
+    Ok(issues.into_iter().map(|issue| format!("{ACTIONS_ISSUE}{issue}")).collect())
 }
 
 fn of_draft(facts: Facts<'_>, rules: &ToolRules, plan: &Plan, draft: &List) -> Result<Vec<String>, Fatal> {
@@ -54,7 +56,7 @@ fn of_draft(facts: Facts<'_>, rules: &ToolRules, plan: &Plan, draft: &List) -> R
     for made_in in draft.actions.iter().map(|(_, made_in)| *made_in).collect::<BTreeSet<_>>() {
         let violations = judge::judgement(facts, rules, plan, made_in as StepIndex)?.violations;
         issues.extend(
-            violations.into_iter().map(|violation| format!("{} Withdraw an action, or escalate.", violation.text)),
+            violations.into_iter().map(|violation| format!("{} Withdraw an action{OR_ESCALATE}", violation.text)),
         );
     }
     // The agent may have withdrawn an action that a later one refers to.
@@ -91,7 +93,7 @@ fn nothing_proposed(facts: Facts<'_>, rules: &ToolRules, plan: &Plan, step: Step
         plan.queue(facts, made_in).is_empty() && !proposers.any(may_propose) && is_unavoidable(process, next, made_in)
     })?;
     Some(format!(
-        "This route leads to {}, but you have proposed nothing for it. Call {}, choose another route, or escalate.",
+        "This route leads to {}, but you have proposed nothing for it. Call {}, choose another route{OR_ESCALATE}",
         lacking.made_in,
         required_tools(rules, lacking.made_in).join(" or ")
     ))

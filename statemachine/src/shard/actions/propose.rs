@@ -4,6 +4,7 @@ use agentprocess::StepIndex;
 use agentprocess::json::{Value, canonical};
 use quorate_proto::tools::{ToolCall, ToolRules, Try};
 use quorate_proto::{FeatureLevels, codec};
+use quorate_views::texts::OR_ESCALATE;
 use sha2::{Digest, Sha256};
 
 use super::plan::{self, Action, ActionRow, List, Plan};
@@ -142,7 +143,7 @@ fn too_large(facts: Facts<'_>, plan: &Plan, draft: &List, call: &ToolCall) -> Op
     let drafts = plan.lists.keys().filter_map(|position| plan.draft(facts.head, *position));
     let lists = plan.fixed(facts).into_iter().map(|(_, list)| list).chain(drafts).chain([draft]);
     (lists.map(|list| list.actions.len()).sum::<usize>() >= ACTIONS_MAX)
-        .then(|| format!("A run has at most {ACTIONS_MAX} actions. Withdraw one, or escalate."))
+        .then(|| format!("A run has at most {ACTIONS_MAX} actions. Withdraw one{OR_ESCALATE}"))
 }
 
 fn depth(value: &Value) -> usize {

@@ -3,6 +3,7 @@
 use quorate_proto::limits::Clearance;
 use quorate_proto::shard::Token;
 use quorate_proto::{Code, Refusal, Reply};
+use quorate_views::texts::DO_NOT_CALL;
 
 use super::tool_calls::{REVISIONS_MAX, RequestedCall, call_refused, check_none_runs, check_not_held, refuse_call};
 use super::{Call, CommandResult};
@@ -71,7 +72,7 @@ pub(super) fn begin(
             call.finish(change, Reply::CallEnded { is_escalated: true })
         }
         NextCall::Finished => {
-            let message = format!("Do not make this call. Action {action} is done or skipped. Go on with the next.");
+            let message = format!("{DO_NOT_CALL}Action {action} is done or skipped. Go on with the next.");
             Err(refuse::conflict("action_finished", &message).into())
         }
         NextCall::Refused(reason) => Err(call_refused(&reason).into()),

@@ -6,6 +6,7 @@ use agentprocess::StepIndex;
 use agentprocess::time::Span;
 use quorate_proto::pauses::PauseScope;
 use quorate_proto::{Code, Refusal, Reply};
+use quorate_views::texts::DO_NOT_CALL;
 
 use super::{Call, CommandResult};
 use crate::shard::run::advance::position;
@@ -65,7 +66,7 @@ pub(super) fn end_claim(call: &Call, mut change: Change, step: StepIndex, pause:
     let (BlockingPause::OfCall(scope) | BlockingPause::OfCaller(scope)) = pause;
     // The end of the claim would make the outcome of a running call unknown.
     if Calls::in_change(&change, step)?.rows.iter().any(|row| row.is_running(&change.head.steps[step])) {
-        let message = format!("Do not make this call. {} Record the outcome of the running call.", scope.sentence());
+        let message = format!("{DO_NOT_CALL}{} Record the outcome of the running call.", scope.sentence());
         return Err(Refusal::new(Code::Retry, message).into());
     }
     let position = position(step)?;

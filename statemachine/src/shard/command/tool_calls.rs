@@ -7,6 +7,7 @@ use quorate_proto::shard::Token;
 use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, ToolRule, Try};
 use quorate_proto::views::RecordedRule;
 use quorate_proto::{CallerKind, Code, FeatureLevels, Grant, Refusal, Reply};
+use quorate_views::texts::DO_NOT_CALL;
 
 use super::{Call, CommandResult};
 use crate::shard::limits::late;
@@ -90,7 +91,7 @@ fn reached_limit(change: &Change) -> Result<Option<String>, Fatal> {
 }
 
 pub(super) fn call_refused(reason: &str) -> Refusal {
-    refuse::conflict("call_refused", &format!("Do not make this call. {reason}"))
+    refuse::conflict("call_refused", &format!("{DO_NOT_CALL}{reason}"))
 }
 
 pub(super) fn check_not_held(call: &Call) -> Result<(), Refusal> {
@@ -111,7 +112,7 @@ pub(super) fn check_none_runs(
     let step = &change.head.steps[calls.position as usize];
     match calls.numbered().find(|(_, row)| row.is_running(step) && is_meant(row)) {
         Some((number, _)) if call.caller().gateway().is_some() => {
-            Err(refuse::conflict("call_running", &format!("Do not make this call. Call {number} has no outcome yet.")))
+            Err(refuse::conflict("call_running", &format!("{DO_NOT_CALL}Call {number} has no outcome yet.")))
         }
         Some(_) | None => Ok(()),
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::Object;
 use agentprocess::{IssueList, Next, Process, Route, StepIndex, Target, Work, truncate_for_issue};
+use quorate_proto::released_texts::EVIDENCE_ISSUE;
 use quorate_proto::shard::{Evidence, FileCheck, Submission};
 
 use crate::shard::actions;
@@ -100,8 +101,8 @@ fn check_evidence(work: &Work, given: &[Evidence], issues: &mut IssueList) {
         let reference = truncate_for_issue(&item.reference);
         match item.file {
             FileCheck::NotAFile | FileCheck::Verified(_) => {}
-            FileCheck::Missing | FileCheck::Unread => issues.add(format!("evidence {reference}: not found")),
-            FileCheck::Mismatch => issues.add(format!("evidence {reference}: hash mismatch")),
+            FileCheck::Missing | FileCheck::Unread => issues.add(format!("{EVIDENCE_ISSUE}{reference}: not found")),
+            FileCheck::Mismatch => issues.add(format!("{EVIDENCE_ISSUE}{reference}: hash mismatch")),
         }
     }
 }

@@ -3,6 +3,7 @@
 use agentprocess::json::{Number, Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{Check, Question, QuestionKind};
+use quorate_proto::released_texts::CHECK_ISSUE;
 use quorate_proto::{Answer, Evaluation, Thresholds};
 use quorate_views::Fields;
 use quorate_views::record::{self, CheckAnswer};
@@ -47,7 +48,7 @@ pub fn judge(check: &Check, evaluation: &Evaluation, at: Timestamp) -> Verdict {
             for (question, judged) in check.questions.iter().zip(judged) {
                 result = result.max(judged.result);
                 if judged.result != CheckResult::Pass {
-                    issues.push(format!("check: {} → {}", question.ask, judged.text));
+                    issues.push(format!("{CHECK_ISSUE}{} → {}", question.ask, judged.text));
                 }
                 questions.push(judged.record(question));
             }

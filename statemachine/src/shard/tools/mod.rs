@@ -34,6 +34,7 @@ use quorate_proto::bindings::RunRules;
 use quorate_proto::question::Question;
 use quorate_proto::tools::ToolRules;
 use quorate_proto::{Caller, FeatureLevels, Grant, RunId, codec};
+use quorate_views::texts::OR_ESCALATE;
 
 pub use self::calls::CallRow;
 pub(crate) use self::calls::{Calls, Round};
@@ -126,7 +127,7 @@ pub(crate) fn after_block(change: &mut Change, step: StepIndex) -> Result<(), Fa
 pub(crate) fn check_outcomes_are_known(change: &Change, step: StepIndex) -> Result<(), CommandError> {
     let calls = Calls::in_change(change, step)?;
     let Some((number, tool)) = calls.first_unknown(&change.head.steps[step]) else { return Ok(()) };
-    let message = format!("Call {number}, of {tool}, has no outcome. Record it with quorate_end_call, or escalate.");
+    let message = format!("Call {number}, of {tool}, has no outcome. Record it with quorate_end_call{OR_ESCALATE}");
     Err(refuse::conflict("call_running", &message).into())
 }
 

@@ -4,6 +4,7 @@ use agentprocess::json::Object;
 use agentprocess::truncate_for_issue;
 use quorate_proto::views::{self, ObjectionKind, Reason};
 use quorate_views::Fields;
+use quorate_views::texts::OR_ESCALATE;
 
 /// A rule that actions break.
 pub(crate) struct Violation {
@@ -61,13 +62,13 @@ impl Objection {
         match self {
             Self::Require(violations) => {
                 let texts: Vec<_> = violations.iter().map(|violation| violation.text.as_str()).collect();
-                format!("{} Correct the call, or escalate.", texts.join(" "))
+                format!("{} Correct the call{OR_ESCALATE}", texts.join(" "))
             }
             Self::NoTool { step, tool } => {
-                format!("The step {step} does not have the tool {tool}. Do the step without it, or escalate.")
+                format!("The step {step} does not have the tool {tool}. Do the step without it{OR_ESCALATE}")
             }
             Self::OnlyActions { step } => {
-                format!("The step {step} makes only the actions that were proposed for it. Submit it, or escalate.")
+                format!("The step {step} makes only the actions that were proposed for it. Submit it{OR_ESCALATE}")
             }
             Self::WrongArguments { expected, unknown, is_approved } => {
                 let source = if *is_approved { "as approved" } else { "as in the run" };
@@ -76,12 +77,12 @@ impl Objection {
                 });
                 let unknown = unknown.iter().map(|name| format!("{} is not allowed", truncate_for_issue(name)));
                 let issues: Vec<_> = wrong.chain(unknown).collect();
-                format!("The arguments are wrong: {}. Correct them, or escalate.", issues.join("; "))
+                format!("The arguments are wrong: {}. Correct them{OR_ESCALATE}", issues.join("; "))
             }
             Self::TooMany { tool, max } => {
                 let limit = if *max == 1 { "once".to_owned() } else { format!("{max} times") };
                 format!(
-                    "The step may call {tool} {limit}, and has done so. A failed call counts too. Submit what is done, or escalate."
+                    "The step may call {tool} {limit}, and has done so. A failed call counts too. Submit what is done{OR_ESCALATE}"
                 )
             }
             Self::NotApproved { why } => format!("{why} Escalate the step."),

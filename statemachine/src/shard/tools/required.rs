@@ -2,6 +2,7 @@
 
 use agentprocess::StepIndex;
 use quorate_proto::FeatureLevels;
+use quorate_proto::released_texts::CALLS_ISSUE;
 use quorate_proto::tools::{CallOutcome, ToolRule};
 
 use super::conceal::{digest, digests};
@@ -16,7 +17,7 @@ use crate::store::Fatal;
 /// Why an agent cannot complete the step yet. A test run has no real effects, so it requires none.
 pub(crate) fn issues(change: &Change, step: StepIndex) -> Result<Vec<String>, Fatal> {
     let tools = not_done(change, step, |rule| rule.effect.required && !change.head.test)?;
-    let issue = |tool| format!("calls: the step requires a successful call of {tool}; make it, or escalate");
+    let issue = |tool| format!("{CALLS_ISSUE}the step requires a successful call of {tool}; make it, or escalate");
     Ok(tools.into_iter().map(issue).collect())
 }
 

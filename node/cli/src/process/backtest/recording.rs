@@ -7,6 +7,7 @@ use agentprocess::EvidenceKind;
 use agentprocess::json::Value;
 use anyhow::Context;
 use quorate_proto::actions::{REFERENCE, Reference};
+use quorate_proto::released_texts::{ACTIONS_ISSUE, CALLS_ISSUE};
 use quorate_proto::shard::{Evidence, FileCheck, Submission};
 use quorate_proto::tools::{CallOutcome, ToolCall, Try};
 use quorate_proto::views::{BacktestCase, CallEvent, CaseAction};
@@ -15,6 +16,7 @@ use quorate_statemachine::shard::subject::shorten;
 use quorate_views::Lenient as _;
 use quorate_views::claim::ClaimAnswer;
 use quorate_views::record::Record;
+use quorate_views::texts::DO_NOT_CALL;
 use quorate_worker::{Replay, Replayed};
 
 use super::cases::parse;
@@ -163,7 +165,7 @@ impl<'a> Recording<'a> {
                 }
                 TrialCall::Refused(reason) => {
                     log.tool_refusals.push(format!("{}: {reason}", show(&call)));
-                    return Ok(Replayed::Refused(format!("Do not make this call. {reason}")));
+                    return Ok(Replayed::Refused(format!("{DO_NOT_CALL}{reason}")));
                 }
             }
         }
@@ -188,7 +190,7 @@ impl<'a> Recording<'a> {
             log.gate_refusals.extend(refused.issues.clone());
         }
         // The agent has claimed a result without a required call, or with actions that break a rule together.
-        let is_about_calls = |issue: &&String| issue.starts_with("calls: ") || issue.starts_with("actions: ");
+        let is_about_calls = |issue: &&String| issue.starts_with(CALLS_ISSUE) || issue.starts_with(ACTIONS_ISSUE);
         log.tool_refusals.extend(refused.issues.iter().filter(is_about_calls).cloned());
         Ok(refused.issues)
     }

@@ -9,6 +9,7 @@ use agentprocess::time::Timestamp;
 use quorate_proto::released_texts::{RELEASED_REASON, TAKEN_REASON};
 use quorate_proto::views::{Assignee, Escalated, SentEvent};
 use quorate_statemachine::shard::questions::released::notes;
+use quorate_views::texts::MarkedNote;
 
 use self::amendments::is_amendment;
 use super::actions::{self, RunActions, TryActions, WITHDRAWN};
@@ -114,12 +115,10 @@ impl Wording<'_> {
 
 /// `quorate worker` begins each progress note with `[claim N]` or `[claim N since TIME]`, which tells people nothing.
 fn without_claim_marker(note: &str) -> &str {
-    let Some((marker, rest)) = note.strip_prefix("[claim ").and_then(|rest| rest.split_once(']')) else { return note };
-    let is_marker = match marker.split_once(" since ") {
-        Some((count, at)) => count.parse::<u32>().is_ok() && Timestamp::parse(at).is_some(),
-        None => marker.parse::<u32>().is_ok(),
+    let is_valid = |marked: &MarkedNote<'_>| {
+        marked.count.is_some() && marked.since.is_none_or(|at| Timestamp::parse(at).is_some())
     };
-    if is_marker { rest.trim_start() } else { note }
+    MarkedNote::read(note).filter(is_valid).map_or(note, |marked| marked.text)
 }
 
 /// A claim that has not ended.

@@ -17,6 +17,7 @@ use quorate_views::call_reply::{CallReply, Proposed, RecordedResult, Waiting};
 use quorate_views::claim::{ClaimAnswer, Extensions, Renewal};
 use quorate_views::run::EventAnswer;
 use quorate_views::server::Upload;
+use quorate_views::texts::DO_NOT_CALL;
 
 use super::call::Call;
 use super::route::group_of;
@@ -141,8 +142,8 @@ impl Api {
                 data.set("pausedUntil", paused_until.map(|until| until.to_string()));
             }
             Reply::WritesPaused(scope) => {
-                let advice = "Do not make this call. Your claim has ended, and the step goes on later.";
-                return Err(quorate_statemachine::shard::pauses::refusal(&scope, advice).into());
+                let advice = format!("{DO_NOT_CALL}Your claim has ended, and the step goes on later.");
+                return Err(quorate_statemachine::shard::pauses::refusal(&scope, &advice).into());
             }
             Reply::Reported => {}
             Reply::CallBegun { number, key } => {

@@ -15,6 +15,7 @@ use quorate_views::View;
 use quorate_views::actions::Definition;
 use quorate_views::call_reply::{CallReply, RecordedResult};
 use quorate_views::server::AgentSteps;
+use quorate_views::texts::DO_NOT_CALL;
 
 use crate::api::Api;
 use crate::api::calls::call::Call;
@@ -101,7 +102,7 @@ impl Api {
         let token = self.verify_token(call).await?;
         let mut answer = self.record_calls(call, &token, entry).await?;
         if answer.as_object().is_some_and(|fields| is_set(fields, CallReply::ESCALATED)) {
-            let message = "Do not make this call. Another cluster has announced it, so a person has the step now.";
+            let message = format!("{DO_NOT_CALL}Another cluster has announced it, so a person has the step now.");
             return Err(Refusal::new(Code::Conflict, message).with_issues(vec!["call_refused".to_owned()]).into());
         }
         let state = self.groups.state_with_own_writes(group_of(token.run)).await?;

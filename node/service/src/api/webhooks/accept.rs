@@ -8,6 +8,7 @@ use quorate_model::admin::FoundRun;
 use quorate_model::inbound::{self, Content, Delivery, Inputs, Intent, Request};
 use quorate_proto::bindings::InboundAction;
 use quorate_proto::inbound::InboundMode;
+use quorate_proto::released_texts::SAME_CALL;
 use quorate_proto::webhooks::WebhookId;
 use quorate_proto::{Caller, Code, GroupId, Query, QueryAnswer, Refusal, RunId};
 use quorate_raft::groups::GroupState;
@@ -226,7 +227,7 @@ fn is_retired(code: Code, action: &InboundAction) -> bool {
 fn for_sender(mut refusal: Refusal, action: &InboundAction, absent: Vec<String>) -> Refusal {
     let conflict = match (refusal.code, action) {
         (Code::Retry, _) => {
-            refusal.message = refusal.message.replace("call with the same requestId", "delivery");
+            refusal.message = refusal.message.replace(SAME_CALL, "delivery");
             return refusal;
         }
         (Code::Invalid | Code::NotAccepted, _) => {

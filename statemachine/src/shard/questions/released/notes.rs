@@ -6,6 +6,7 @@ use quorate_proto::RunId;
 use quorate_proto::actions::Show;
 use quorate_proto::amount::{Amount, minor_digits};
 use quorate_proto::question::{Breach, LimitUnit, Question, StopCause, StoppedCall};
+use quorate_proto::released_texts::{NEEDS_CHECK, WAITS};
 
 /// The last line of a note about a stopped call.
 pub const CHOICES: &str = "To allow it, choose “Make the call anyway” (returned). If it has happened, choose “Do it yourself” \
@@ -19,10 +20,8 @@ const FAILED: &str = "A call has failed: ";
 const BLOCKED: &str = "This step had called tools before a gate blocked it.";
 const CHANGED: &str = "The tool ";
 const PASSED_OVER: &str = "This step was completed before without action ";
-const WAITS: &str = "This run waits for an owner after a restore.";
 const WAITS_ADVICE: &str = "A cancellation or a payment can have been lost. Check that. Then an owner cancels the run, or confirms \
                             it among the restored runs (quorate runs restored).";
-const NEEDS_CHECK: &str = "This step needs a check after a restore.";
 const CHECK_ADVICE: &str = "Check that in the other system. If the step took effect, complete it. If it is still to be done, an \
                             owner gives it back to the agents.";
 const DASH: &str = "- ";
