@@ -9,7 +9,8 @@ use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::{bindings, read};
 use sha2::{Digest as _, Sha256};
 
-use super::bindings::{PresentBindings, Target, access_warnings};
+use super::bindings_plan::{Target, access_warnings};
+use super::present_bindings::PresentBindings;
 use super::{OperationError, Operations, Viewer};
 
 /// A `bindings.yaml` to import with a draft.

@@ -12,8 +12,8 @@ use quorate_statemachine::catalog::names::label;
 use quorate_statemachine::catalog::read::{self, DraftRow, VersionRow};
 use quorate_statemachine::store::{Fatal, Read};
 
-use super::bindings::PresentBindings;
 use super::draft_bindings::{SentBindings, joint_hash};
+use super::present_bindings::PresentBindings;
 use super::{OperationError, Operations, Publisher, Viewer};
 
 /// Maximum size of a diff. A longer one is cut off.

@@ -15,6 +15,7 @@ mod assignees;
 mod audit;
 mod backup;
 mod bindings;
+mod bindings_plan;
 mod call_list;
 mod calls;
 mod cancel;
@@ -35,6 +36,7 @@ mod keys;
 mod limits;
 mod pauses;
 mod people;
+mod present_bindings;
 mod protection;
 mod publish;
 mod reassign;
@@ -74,13 +76,13 @@ pub use access::{
     StatusReader, Viewer, who,
 };
 pub use backup::ClusterBackup;
-pub use bindings::PresentBindings;
 pub use cluster::{CheckGate, Cluster, Plan};
 pub use directory::Colleague;
 pub use draft_bindings::{CheckedBindings, SentBindings};
 pub use drafts::{DraftPreview, PROFILES, profiles};
 pub use error::OperationError;
 pub use people::NewComment;
+pub use present_bindings::PresentBindings;
 pub use restore_checklist::unknown_announcements;
 
 use crate::api::{Api, Names};

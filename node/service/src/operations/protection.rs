@@ -14,7 +14,7 @@ use quorate_statemachine::rights;
 use quorate_statemachine::shard::run::notices::Receivers;
 use quorate_views::View as _;
 
-use super::bindings::PresentBindings;
+use super::present_bindings::PresentBindings;
 use super::{OperationError, Operations};
 use crate::jobs::notices::WEAKER_RULES;
 

@@ -11,9 +11,10 @@ use quorate_statemachine::catalog::roles::issues as role_issues;
 use quorate_statemachine::catalog::{bindings, executed, read, refuse_changed_draft};
 use quorate_statemachine::store::Fatal;
 
-use super::bindings::{PresentBindings, Target, open_older_versions, refuse_machine};
+use super::bindings_plan::{Target, open_older_versions, refuse_machine};
 use super::draft_bindings::{joint_hash, refuse_unseen_bindings};
 use super::drafts::no_draft;
+use super::present_bindings::PresentBindings;
 use super::protection::CheckedChange;
 use super::versions::unapproved_writes_of;
 use super::{OperationError, Operations, Owner, Publisher};
