@@ -1,7 +1,6 @@
 //! Stores agent keys. A revoked key is deleted, and remains only in the audit record.
 
 use std::collections::BTreeSet;
-use std::ops::Range;
 
 use agentprocess::time::Timestamp;
 use quorate_proto::agent_keys::AgentKey;
@@ -38,15 +37,11 @@ pub fn find(store: &dyn Read, id: &str) -> Result<Option<AgentKeyRow>, Fatal> {
 }
 
 pub fn of_org(store: &dyn Read, org: &str) -> Result<Vec<AgentKeyRow>, Fatal> {
-    scan(store, keys::processes(Tag::AgentKey, org, None))
+    read::all_rows(store, keys::processes(Tag::AgentKey, org, None))
 }
 
 pub fn all(store: &dyn Read) -> Result<Vec<AgentKeyRow>, Fatal> {
-    scan(store, keys::all(Tag::AgentKey))
-}
-
-fn scan(store: &dyn Read, range: Range<Vec<u8>>) -> Result<Vec<AgentKeyRow>, Fatal> {
-    store.scan(range, false, usize::MAX)?.into_iter().map(|(_, row)| Ok(codec::decode(&row)?)).collect()
+    read::all_rows(store, keys::all(Tag::AgentKey))
 }
 
 fn put(store: &mut dyn Store, row: &AgentKeyRow) {

@@ -1,7 +1,5 @@
 //! Deputies of absent people. The leader of each shard reads them, and hands the work over (ITEM-REASSIGN).
 
-use std::ops::Range;
-
 use agentprocess::time::Timestamp;
 use quorate_proto::catalog::CatalogReply;
 use quorate_proto::{Absence, Assigned, Code, FeatureLevels, Refusal, codec, share_name};
@@ -10,7 +8,7 @@ use super::apply::CommandResult;
 use super::command::process::ProcessCommand;
 use super::keys::{self, Key, Tag};
 use super::names;
-use super::read::feature_level;
+use super::read::{all_rows, feature_level};
 use super::rows::{AbsenceRow, AuditAction};
 use crate::shard::storage::index::index_form;
 use crate::store::{Fatal, Read, Store};
@@ -26,18 +24,17 @@ fn author_key(org: &str, person: &Assigned) -> Vec<u8> {
     Key::AbsenceAuthor(org, matches!(person, Assigned::Person(_)), index_form(person).name()).encode()
 }
 
-fn read(store: &dyn Read, range: Range<Vec<u8>>) -> Result<Vec<AbsenceRow>, Fatal> {
-    store.scan(range, false, usize::MAX)?.into_iter().map(|(_, row)| Ok(codec::decode(&row)?)).collect()
-}
-
 /// The people of an organization who have a deputy. Some absences may be over.
 pub fn absences(store: &dyn Read, org: &str) -> Result<Vec<AbsenceRow>, Fatal> {
-    read(store, keys::absences(org))
+    all_rows(store, keys::absences(org))
 }
 
 /// The people of all organizations who are absent at this time.
 pub fn absent_at(store: &dyn Read, at: Timestamp) -> Result<Vec<AbsenceRow>, Fatal> {
-    Ok(read(store, keys::all(Tag::Absence))?.into_iter().filter(|row| row.absence.covers(at)).collect())
+    Ok(all_rows::<AbsenceRow>(store, keys::all(Tag::Absence))?
+        .into_iter()
+        .filter(|row| row.absence.covers(at))
+        .collect())
 }
 
 /// Who gets the work of a person at this time: the first deputy who is not absent, too. `None` if the person is not absent, or if all

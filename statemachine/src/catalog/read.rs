@@ -1,6 +1,7 @@
 //! Reads the catalog's state. Functions that take an organization treat the rows of others as absent.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use agentprocess::time::Timestamp;
 use quorate_proto::homes::HomeMove;
@@ -17,6 +18,10 @@ use crate::store::{Fatal, Read};
 
 pub(super) fn row<T: DeserializeOwned>(store: &dyn Read, key: &Key<'_>) -> Result<Option<T>, Fatal> {
     Ok(store.get(&key.encode())?.map(|bytes| codec::decode(&bytes)).transpose()?)
+}
+
+pub(super) fn all_rows<T: DeserializeOwned>(store: &dyn Read, keys: Range<Vec<u8>>) -> Result<Vec<T>, Fatal> {
+    store.scan(keys, false, usize::MAX)?.into_iter().map(|(_, row)| Ok(codec::decode(&row)?)).collect()
 }
 
 /// The last bytes of a key, which encode a number.

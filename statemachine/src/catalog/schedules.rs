@@ -88,16 +88,12 @@ pub fn get(store: &dyn Read, id: &ScheduleId) -> Result<Option<ScheduleRow>, Fat
 }
 
 pub fn all(store: &dyn Read) -> Result<Vec<ScheduleRow>, Fatal> {
-    rows(store, keys::all(Tag::Schedule))
+    read::all_rows(store, keys::all(Tag::Schedule))
 }
 
 /// Returns the schedules of a process, sorted by name.
 pub fn of_process(store: &dyn Read, org: &str, process: &str) -> Result<Vec<ScheduleRow>, Fatal> {
-    rows(store, range(Writer::new(Tag::Schedule as u8).text(org).text(process), None))
-}
-
-fn rows(store: &dyn Read, keys: std::ops::Range<Vec<u8>>) -> Result<Vec<ScheduleRow>, Fatal> {
-    store.scan(keys, false, usize::MAX)?.into_iter().map(|(_, row)| Ok(codec::decode(&row)?)).collect()
+    read::all_rows(store, range(Writer::new(Tag::Schedule as u8).text(org).text(process), None))
 }
 
 /// Returns a schedule's history, in the order in which the entries were added.

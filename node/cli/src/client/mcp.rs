@@ -88,7 +88,7 @@ impl Mcp {
         call.set("jsonrpc", "2.0").set("id", 1_u64).set("method", "tools/call").set("params", params);
         let (body, start, mut sent) = (call.to_string(), Instant::now(), false);
         loop {
-            let answer = text(self.post(&body).await?).await;
+            let answer = super::answer(self.post(&body).await?).await;
             let is_known = match &answer {
                 Ok((status, text)) => {
                     !matches!(*status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS)
@@ -110,7 +110,7 @@ impl Mcp {
     pub async fn resource(&self, uri: &str) -> anyhow::Result<Option<String>> {
         let call =
             serde_json::json!({ "jsonrpc": "2.0", "id": 1, "method": "resources/read", "params": { "uri": uri } });
-        let answer = text(self.post(&call.to_string()).await?).await.map_err(reqwest::Error::without_url);
+        let answer = super::answer(self.post(&call.to_string()).await?).await.map_err(reqwest::Error::without_url);
         let (status, body) = answer.with_context(|| self.unreachable())?;
         let answer: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
         match answer["result"]["contents"][0]["text"].as_str() {
@@ -244,11 +244,6 @@ impl Changes {
 fn is_retry(text: &str) -> bool {
     let answer = serde_json::from_str::<Answer>(text).ok();
     answer.and_then(|answer| answer.result?.envelope.error).is_some_and(|error| error.code == "retry")
-}
-
-async fn text(request: RequestBuilder) -> reqwest::Result<(StatusCode, String)> {
-    let response = request.send().await?;
-    Ok((response.status(), response.text().await?))
 }
 
 pub fn read<T: DeserializeOwned>(data: &RawValue) -> anyhow::Result<T> {

@@ -4,6 +4,7 @@ use clap::Args;
 use quorate_model::admin::ActionLimits;
 use reqwest::Method;
 
+use crate::client::query::encode;
 use crate::client::{Client, point_to_checklist};
 use crate::output::suggestion::suggest;
 use crate::output::terminal::line;
@@ -28,7 +29,7 @@ impl Limits {
     }
 
     pub(crate) async fn send(&self, client: &Client) -> anyhow::Result<()> {
-        let name = percent_encoding::utf8_percent_encode(&self.name, percent_encoding::NON_ALPHANUMERIC);
+        let name = encode(&self.name);
         let (method, rest) = if self.confirm { (Method::POST, "/confirm") } else { (Method::GET, "") };
         client.run(method, &format!("/processes/{name}/limits{rest}"), "", |limits| self.print(limits)).await
     }

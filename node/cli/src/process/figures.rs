@@ -2,7 +2,6 @@
 
 use anyhow::ensure;
 use clap::Args;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::{ProcessFigures, RunPage};
 use quorate_model::figures::csv;
 use quorate_model::figures::summary::{headlines, limits};
@@ -10,6 +9,7 @@ use quorate_model::figures::tables::{Table, open_work, parts, warnings};
 use reqwest::Method;
 
 use crate::client::Client;
+use crate::client::query::encode;
 use crate::output::print_file;
 use crate::output::terminal::{column_width, line, table};
 
@@ -43,7 +43,6 @@ pub(super) struct Figures {
 impl Figures {
     pub(super) async fn run(self, client: &Client) -> anyhow::Result<()> {
         ensure!(!(self.csv && client.json), "use either --csv or --json");
-        let encode = |text: &str| utf8_percent_encode(text, NON_ALPHANUMERIC).to_string();
         let list = if self.runs.is_some() { "/runs" } else { "" };
         let given = [
             ("version", self.version.map(|number| number.to_string())),

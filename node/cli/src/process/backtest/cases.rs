@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use agentprocess::Process;
 use agentprocess::json::{self, DEPTH_MAX, Object, Value};
 use anyhow::{Context, anyhow, bail, ensure};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::{CasePage, VersionPage};
 use quorate_model::sentence::quantity;
 use quorate_proto::FileId;
@@ -18,6 +17,7 @@ use reqwest::Method;
 use serde::{Deserialize, Serialize};
 
 use crate::client::Client;
+use crate::client::query::encode;
 
 pub(super) const BINDINGS: &str = "bindings.yaml";
 const INDEX: &str = "index.json";
@@ -119,7 +119,6 @@ impl Cases {
         (process, step): (&str, &str),
         runs_max: u32,
     ) -> anyhow::Result<Self> {
-        let encode = |text: &str| utf8_percent_encode(text, NON_ALPHANUMERIC).to_string();
         let base = format!("/processes/{}", encode(process));
         let version = client.get::<VersionPage>(&format!("{base}?limit=1")).await?.latest_version;
         let source = client.call(Method::GET, &format!("{base}/versions/{version}/source"), "").await?;

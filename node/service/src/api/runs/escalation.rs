@@ -2,16 +2,14 @@
 
 use agentprocess::json::Object;
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::{Action, Write};
+use quorate_proto::shard::Action;
 use quorate_proto::{
     Caller, Code, FeatureLevels, PageSize, Query, Refusal, RunId, StuckCause, StuckList, WorkListItem,
 };
 use quorate_statemachine::shard::data::hex;
-use quorate_statemachine::shard::refuse::run_not_found;
-use sha2::{Digest, Sha256};
 
 use crate::api::Api;
-use crate::api::envelope::{ToolError, retry};
+use crate::api::envelope::retry;
 use crate::api::lists::list::Position;
 use crate::api::lists::page::PAGE_BYTES_MAX;
 
@@ -65,21 +63,7 @@ impl Api {
             );
             return Err(Refusal::new(Code::Conflict, message));
         }
-        if !self.shard_exists(run.0.shard).await? {
-            return Err(run_not_found());
-        }
-        let write = Write {
-            caller: caller.clone(),
-            request: format!("{run}:escalation {}", hex(&id.request)),
-            fingerprint: Sha256::digest([id.request, id.body].concat()).into(),
-            context: self.settings.write_context(),
-            evaluation: None,
-            action: Action::EscalateByOperator { run, step, note },
-        };
-        match self.coordinate(write, run.0.shard).await {
-            Ok(_) => Ok(()),
-            Err(ToolError::Refused(refusal)) => Err(refusal),
-            Err(ToolError::RetryInShard(_)) => Err(retry("unexpected reply of the shard")),
-        }
+        let request = format!("{run}:escalation {}", hex(&id.request));
+        self.write_change(caller, id, run, request, Action::EscalateByOperator { run, step, note }).await.map(drop)
     }
 }

@@ -2,16 +2,13 @@
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::{Action, Write};
+use quorate_proto::shard::Action;
 use quorate_proto::views::{Change, EventKind};
 use quorate_proto::{Caller, Refusal, RunId};
 use quorate_statemachine::shard::data::hex;
-use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_views::Lenient;
-use sha2::{Digest, Sha256};
 
 use crate::api::Api;
-use crate::api::envelope::{ToolError, retry};
 
 impl Api {
     /// Sets or releases the legal hold of a run. A repeated change takes effect once.
@@ -23,23 +20,8 @@ impl Api {
         is_held: bool,
         reason: String,
     ) -> Result<(), Refusal> {
-        if !self.shard_exists(run.0.shard).await? {
-            return Err(run_not_found());
-        }
-        let write = Write {
-            caller: caller.clone(),
-            // Request ids of calls are chosen by their clients, but cannot be the same by accident.
-            request: format!("legal hold {}", hex(&id.request)),
-            fingerprint: Sha256::digest([id.request, id.body].concat()).into(),
-            context: self.settings.write_context(),
-            evaluation: None,
-            action: if is_held { Action::Hold { run, reason } } else { Action::Release { run, reason } },
-        };
-        match self.coordinate(write, run.0.shard).await {
-            Ok(_) => Ok(()),
-            Err(ToolError::Refused(refusal)) => Err(refusal),
-            Err(ToolError::RetryInShard(_)) => Err(retry("unexpected reply of the shard")),
-        }
+        let action = if is_held { Action::Hold { run, reason } } else { Action::Release { run, reason } };
+        self.write_change(caller, id, run, format!("legal hold {}", hex(&id.request)), action).await.map(drop)
     }
 }
 

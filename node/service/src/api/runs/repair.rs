@@ -27,15 +27,27 @@ impl Api {
     ) -> Result<Reply, Refusal> {
         rights::change(caller)?;
         self.require_level(FeatureLevels::REPAIRS).await?;
+        let subject =
+            if let Action::Reassign(reassign) = &action { reassign.item.to_string() } else { run.to_string() };
+        self.write_change(caller, id, run, format!("{run}:repair {} {subject}", hex(&id.request)), action).await
+    }
+
+    /// Executes a change of the administration API as a write to a run. Clients choose the request ids of their calls, but do not choose
+    /// `request` by accident.
+    pub(super) async fn write_change(
+        &self,
+        caller: &Caller,
+        id: ChangeId,
+        run: RunId,
+        request: String,
+        action: Action,
+    ) -> Result<Reply, Refusal> {
         if !self.shard_exists(run.0.shard).await? {
             return Err(run_not_found());
         }
-        let subject =
-            if let Action::Reassign(reassign) = &action { reassign.item.to_string() } else { run.to_string() };
         let write = Write {
             caller: caller.clone(),
-            // Request ids of calls are chosen by their clients, but cannot be the same by accident.
-            request: format!("{run}:repair {} {subject}", hex(&id.request)),
+            request,
             fingerprint: Sha256::digest([id.request, id.body].concat()).into(),
             context: self.settings.write_context(),
             evaluation: None,
