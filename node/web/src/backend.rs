@@ -10,7 +10,6 @@ use quorate_env::live::Live;
 use quorate_http::auth::Authenticator;
 use quorate_http::http::observe::Metrics;
 use quorate_http::http::rate_limit::RateLimit;
-use quorate_model::admin::ErrorDetails;
 use quorate_model::view::{self, RunView};
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::{Caller, GroupId};
@@ -18,7 +17,7 @@ use quorate_raft::groups::{GroupState, Unavailable};
 use quorate_service::api::{Api, Names};
 use quorate_service::operations::{OperationError, Operations};
 use quorate_views::Fields;
-use serde::Deserialize;
+use quorate_views::envelope::EnvelopeView;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -62,12 +61,6 @@ pub(super) fn read_view<T: Fields>(answer: &Object) -> Result<T, PageError> {
     T::read_fields(answer).map_err(|error| PageError::internal(&format!("the answer of a shard: {error}")))
 }
 
-#[derive(Deserialize)]
-struct Answer<T> {
-    data: Option<T>,
-    error: Option<ErrorDetails>,
-}
-
 impl Web {
     /// Calls a tool as an MCP client does, and returns its `data`. `arguments` writes itself as JSON, such as a [`Value`], or an
     /// [`Object`] that keeps all digits of its numbers.
@@ -89,11 +82,11 @@ impl Web {
     ) -> Result<T, PageError> {
         let envelope = self.api.call(&caller.without_verdicts(), tool, arguments).await;
         let envelope = envelope.ok_or_else(|| PageError::internal(&format!("no tool {tool}")))?;
-        let answer: Answer<T> = view::read(&envelope.text)
+        let answer: EnvelopeView<T> = view::read(&envelope.text)
             .map_err(|error| PageError::internal(&format!("the answer of {tool}: {error}")))?;
         match (answer.data, answer.error) {
             (Some(data), _) => Ok(data),
-            (None, Some(error)) => Err(PageError::Refused(error)),
+            (None, Some(error)) => Err(PageError::Refused(error.into())),
             (None, None) => Err(PageError::internal(&format!("the answer of {tool} is empty"))),
         }
     }

@@ -325,11 +325,33 @@ pub struct Origin {
 pub struct ClosedItem {
     pub at: String,
     pub by: String,
-    /// The name of the act in the audit log, or `withdrawn` if nobody decided.
-    pub what: String,
+    pub what: Closing,
     pub step: String,
     #[view(optional)]
     pub note: Option<String>,
+}
+
+/// What has closed a work item. The names are those of the audit log, and of the answers to questions.
+#[derive(Clone, Debug, PartialEq, Eq, View)]
+pub enum Closing {
+    Approved,
+    Rejected,
+    Returned,
+    Failed,
+    Cancelled,
+    /// A check holds the completed work.
+    Submitted,
+    /// The answer waits for a second person.
+    Answered,
+    Skipped,
+    MadeByHand,
+    Corrected,
+    LeftOut,
+    /// Nobody has decided.
+    Withdrawn,
+    /// Any other act, such as `completed`.
+    #[view(other)]
+    Other(String),
 }
 
 impl Change {

@@ -11,6 +11,7 @@ use quorate_model::input;
 use quorate_model::story::{Story, Wording};
 use quorate_model::view::Change;
 use quorate_proto::comment::COMMENT_CHARS_MAX;
+use quorate_proto::released_texts::EVIDENCE_ISSUE;
 use quorate_service::operations::{NewComment, typed};
 use serde::Deserialize;
 use serde_json::json;
@@ -121,7 +122,7 @@ pub(super) async fn send(
 ) -> Result<Response, PageError> {
     let run = Run::read(&web, &visitor.caller, &run_id).await?;
     let (mut posted, issues) = receive(&web, &visitor.caller, &run_id, &bodies, request).await?;
-    let mut issues: Vec<_> = issues.iter().map(|issue| issue.trim_start_matches("evidence ").to_owned()).collect();
+    let mut issues: Vec<_> = issues.iter().map(|issue| issue.trim_start_matches(EVIDENCE_ISSUE).to_owned()).collect();
     // A new file replaces that of an earlier try.
     let file = posted.all("uploaded").last().cloned();
     posted.set("uploaded".to_owned(), file.clone().unwrap_or_default());

@@ -1,7 +1,7 @@
 //! The issues of a decision in the words of its form.
 
 use quorate_model::sentence::title;
-use quorate_proto::released_texts::ArgumentIssue;
+use quorate_proto::released_texts::{ArgumentIssue, EVIDENCE_ISSUE};
 
 use crate::form::Field;
 
@@ -29,7 +29,7 @@ pub(super) fn issue_lines(fields: &[Field], issues: &[String]) -> Vec<(String, S
             "next" | "decision" => ("ballot", "Choose what should happen"),
             "evidence" if kind == ArgumentIssue::FileRequired => ("file", "A file is needed"),
             "evidence" => ("links", "A link or a document number is needed"),
-            name if name.starts_with("evidence ") => ("file", issue.trim_start_matches("evidence ")),
+            name if name.starts_with(EVIDENCE_ISSUE) => ("file", issue.trim_start_matches(EVIDENCE_ISSUE)),
             "summary" => ("summary", issue.as_str()),
             _ => ("main", issue.as_str()),
         };

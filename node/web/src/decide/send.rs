@@ -11,6 +11,7 @@ use quorate_http::http::body::{BodyReader, RequestBody};
 use quorate_http::http::upload::{Upload, encoded_file_name, is_multipart};
 use quorate_model::admin::{ErrorDetails, MadeByHandRequest, SkipActionRequest};
 use quorate_model::view::AsView;
+use quorate_proto::released_texts::EVIDENCE_ISSUE;
 use quorate_proto::{Caller, RunId};
 use serde::de::IgnoredAny;
 use serde_json::json;
@@ -86,7 +87,8 @@ pub(crate) async fn receive(
             Ok(AsView(stored)) => posted.add("uploaded".to_owned(), stored.id),
             Err(PageError::Refused(error)) if error.code != "retry" => {
                 let why = if error.issues.is_empty() { vec![error.message] } else { error.issues };
-                let place = input.map_or_else(|| format!("evidence {file}"), |input| format!("inputs.{input}: {file}"));
+                let place =
+                    input.map_or_else(|| format!("{EVIDENCE_ISSUE}{file}"), |input| format!("inputs.{input}: {file}"));
                 issues.extend(why.iter().map(|why| format!("{place}: {}", why.trim_start_matches("contentBase64: "))));
             }
             Err(error) => return Err(error),

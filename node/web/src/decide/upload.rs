@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Query, Request, State};
 use quorate_model::view::AsView;
+use quorate_proto::released_texts::EVIDENCE_ISSUE;
 use quorate_views::server::DescribeAnswer;
 use serde::{Deserialize, Serialize};
 
@@ -33,7 +34,7 @@ pub(super) async fn post(
     request: Request,
 ) -> Result<Json<Uploaded>, PageError> {
     let (posted, issues) = receive(&web, &visitor.caller, &target.run, &bodies, request).await?;
-    let issues = issues.iter().map(|issue| issue.trim_start_matches("evidence ").to_owned()).collect();
+    let issues = issues.iter().map(|issue| issue.trim_start_matches(EVIDENCE_ISSUE).to_owned()).collect();
     Ok(Json(Uploaded { files: posted.all("uploaded").to_vec(), issues }))
 }
 

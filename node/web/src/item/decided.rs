@@ -4,8 +4,10 @@ use agentprocess::Target;
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
-use quorate_model::sentence::{AWAITS_SECOND_PERSON, after, leads_to, list};
+use quorate_model::sentence::{after, leads_to, list};
 use quorate_model::view::ClosedItem;
+use quorate_proto::question::Answer;
+use quorate_proto::views::Closing;
 use quorate_proto::{Caller, WorkItemId};
 use serde::Deserialize;
 
@@ -19,7 +21,6 @@ use crate::visitor::Visitor;
 
 /// The decision that closes an item without deciding it, since its actions have changed.
 pub(crate) const CORRECTED: &str = "corrected";
-const LEFT_OUT: &str = "left_out";
 
 /// The query of the page that opens after a decision.
 #[derive(Deserialize)]
@@ -47,17 +48,18 @@ impl ClosedWorkItem {
 
     /// Whether this is the effect of the caller's `decision`. A check can hold completed work.
     pub(crate) fn is_by(&self, caller: &Caller, decision: Option<&str>) -> bool {
-        let what = match self.0.what.as_str() {
-            "submitted" => "completed",
-            LEFT_OUT => "approved",
-            AWAITS_SECOND_PERSON => "returned",
-            other => other,
+        #[expect(clippy::wildcard_enum_match_arm, reason = "the others have the name of their decision")]
+        let what = match &self.0.what {
+            Closing::Submitted => Answer::Complete.as_str(),
+            Closing::LeftOut => Answer::Approve.as_str(),
+            Closing::Answered => Answer::Return.as_str(),
+            other => other.as_str(),
         };
         self.0.by == caller.id && decision == Some(what)
     }
 
     pub(crate) fn is_amended(&self) -> bool {
-        matches!(self.0.what.as_str(), CORRECTED | LEFT_OUT)
+        matches!(self.0.what, Closing::Corrected | Closing::LeftOut)
     }
 
     /// The address of the open item that has taken the place of an amended one.
@@ -80,25 +82,24 @@ impl ClosedWorkItem {
 
     /// What the person did to the run, and what it leads to.
     fn act(&self, run: &Run) -> (&'static str, String) {
-        let what = self.0.what.as_str();
-        let act = match what {
-            "approved" => "approved",
-            "rejected" => "rejected",
-            "returned" => "gave back",
-            "skipped" => "skipped an action of",
-            "made_by_hand" => "recorded an action by hand for",
-            AWAITS_SECOND_PERSON => "allowed a call of",
-            CORRECTED => return ("corrected an action of", self.after_amendment(run)),
-            LEFT_OUT => return ("left out actions of", self.after_amendment(run)),
-            "failed" => "ended",
-            "cancelled" => "cancelled",
-            _ => "completed",
+        let act = match self.0.what {
+            Closing::Approved => "approved",
+            Closing::Rejected => "rejected",
+            Closing::Returned => "gave back",
+            Closing::Skipped => "skipped an action of",
+            Closing::MadeByHand => "recorded an action by hand for",
+            Closing::Answered => "allowed a call of",
+            Closing::Corrected => return ("corrected an action of", self.after_amendment(run)),
+            Closing::LeftOut => return ("left out actions of", self.after_amendment(run)),
+            Closing::Failed => "ended",
+            Closing::Cancelled => "cancelled",
+            Closing::Submitted | Closing::Withdrawn | Closing::Other(_) => "completed",
         };
         let then = run
             .version
             .process
             .step_index(self.0.step.as_str())
-            .and_then(|step| after(&run.version.process, &run.titles, step, what));
+            .and_then(|step| after(&run.version.process, &run.titles, step, self.0.what.as_str()));
         (act, then.map(|then| then.to_string()).unwrap_or_default())
     }
 }
@@ -153,10 +154,11 @@ pub(crate) async fn page(
     let closed = closed.ok_or_else(|| PageError::not_found("This run has no such item."))?;
     let name = web.names(&visitor.caller.org).await.of(&closed.0.by);
     let (who, has) = if closed.0.by == visitor.caller.id { ("You", "have") } else { (name.as_str(), "has") };
-    let heading = match closed.0.what.as_str() {
-        "withdrawn" => "This is no longer needed".to_owned(),
-        "cancelled" => format!("{who} {has} cancelled this run"),
-        CORRECTED | LEFT_OUT => format!("{who} {has} changed this proposal"),
+    #[expect(clippy::wildcard_enum_match_arm, reason = "all others are decisions")]
+    let heading = match closed.0.what {
+        Closing::Withdrawn => "This is no longer needed".to_owned(),
+        Closing::Cancelled => format!("{who} {has} cancelled this run"),
+        Closing::Corrected | Closing::LeftOut => format!("{who} {has} changed this proposal"),
         _ => format!("{who} {has} decided this already"),
     };
     let (act, then) = closed.act(run);

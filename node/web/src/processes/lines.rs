@@ -81,10 +81,12 @@ pub(super) struct Issue {
 
 /// Reads the line number of an issue such as `line 12: steps[0].next: …`.
 pub(super) fn issue(text: &str) -> Issue {
-    let after = text.strip_prefix("line ").or_else(|| text.split_once(": line ").map(|(_, rest)| rest));
-    let line = after.and_then(|rest| rest.split_once(':')?.0.parse().ok());
-    let own = text.strip_prefix("line ").filter(|_| line.is_some()).and_then(|rest| rest.split_once(": "));
-    Issue { line, text: own.map_or(text, |(_, rest)| rest).to_owned() }
+    if let Some((line, rest)) = agentprocess::Issue::split_line(text) {
+        return Issue { line: Some(line), text: rest.to_owned() };
+    }
+    let inner =
+        text.match_indices(": ").find_map(|(at, colon)| agentprocess::Issue::split_line(&text[at + colon.len()..]));
+    Issue { line: inner.map(|(line, _)| line), text: text.to_owned() }
 }
 
 pub(super) fn with_issues(file: &str, issues: &[Issue]) -> Vec<Line> {

@@ -288,7 +288,7 @@ impl Preview {
 
 /// The owner has seen no file. So of `line 3: gates.pay: text`, only the last name and the text stay.
 fn without_place(issue: &str) -> String {
-    let issue = issue.strip_prefix("line ").and_then(|rest| rest.split_once(": ")).map_or(issue, |(_, rest)| rest);
+    let issue = agentprocess::Issue::split_line(issue).map_or(issue, |(_, rest)| rest);
     match issue.split_once(": ").filter(|(path, _)| !path.contains(' ')) {
         Some((path, text)) => {
             let name = path.rsplit('.').next().unwrap_or(path).split('[').next().unwrap_or_default();

@@ -6,6 +6,7 @@ use agentprocess::json::Value;
 use quorate_model::story::Story;
 use quorate_model::view::instruction::Values;
 use quorate_model::view::with_file_names;
+use quorate_views::run::Data;
 
 use crate::prose;
 use crate::story::{Entry, Reader};
@@ -40,7 +41,7 @@ pub(super) fn instructions(reader: &Reader, body: &str) -> Vec<(String, String)>
     // A repeated step had several values, so paths to them stay paths. The timeline has each value.
     let mut data = with_file_names(view.data.json.clone(), &view.input_files);
     if let Value::Object(data) = &mut data
-        && let Some(Value::Object(steps)) = data.get_mut("steps")
+        && let Some(Value::Object(steps)) = data.get_mut(Data::STEPS)
     {
         for step in view.data.steps.iter().filter(|step| !step.history.is_empty()) {
             steps.remove(&step.id);

@@ -3,7 +3,7 @@
 use agentprocess::json::Object;
 use quorate_proto::WorkItemId;
 use quorate_proto::question::Answer;
-use quorate_proto::views::ClosedItem;
+use quorate_proto::views::{ClosedItem, Closing};
 use quorate_views::Fields;
 
 use crate::shard::audit::act;
@@ -41,12 +41,12 @@ pub fn closed_item(
             if let (Some(step), None) = (step, open) {
                 let is_approved = matches!(event, Event::Completed { record: Record::Approved { .. }, .. });
                 let (answer, said) = row.events.iter().find_map(special_answer).filter(|_| !is_approved).unzip();
-                let what = answer.unwrap_or_else(|| act(event).map_or("withdrawn", |(what, _)| what.as_str()));
+                let what = answer.or_else(|| Closing::parse(act(event)?.0.as_str())).unwrap_or(Closing::Withdrawn);
                 let step = u32::try_from(step).ok().and_then(|step| step_id(&definition.process, step));
                 let closed = ClosedItem {
                     at: row.at.to_string(),
                     by: row.by.clone(),
-                    what: what.to_owned(),
+                    what,
                     step: step.unwrap_or_default().to_owned(),
                     note: said.or_else(|| note(event)).map(str::to_owned),
                 };
@@ -58,19 +58,19 @@ pub fn closed_item(
     Ok(None)
 }
 
-/// The name and the note of an answer that the event which closes the item does not tell.
-fn special_answer(event: &Event) -> Option<(&'static str, &str)> {
+/// The kind and the note of an answer that the event which closes the item does not tell.
+fn special_answer(event: &Event) -> Option<(Closing, &str)> {
     if let Event::Answered { answer, .. } = event {
         let given = &answer.0;
-        let name = if given.needs_second_person { "answered" } else { given.answer.as_str() };
-        return (given.needs_second_person || given.answer == Answer::MadeByHand).then_some((name, &given.note));
+        let closing = if given.needs_second_person { Closing::Answered } else { Closing::MadeByHand };
+        return (given.needs_second_person || given.answer == Answer::MadeByHand).then_some((closing, &given.note));
     }
     if let Some(amendment) = event.amendment() {
-        let answer = if amendment.correction.is_some() { Answer::Correct } else { Answer::LeaveOut };
-        return Some((answer.as_str(), &amendment.note));
+        let closing = if amendment.correction.is_some() { Closing::Corrected } else { Closing::LeftOut };
+        return Some((closing, &amendment.note));
     }
     let Event::Tool { event, .. } = event else { return None };
-    if let ToolEvent::Skipped { note, .. } = &**event { Some(("skipped", note)) } else { None }
+    if let ToolEvent::Skipped { note, .. } = &**event { Some((Closing::Skipped, note)) } else { None }
 }
 
 fn note(event: &Event) -> Option<&str> {
