@@ -1,5 +1,7 @@
 //! Puts what became of a call into an MCP result, for an agent at a gateway or for a workflow.
 
+use quorate_views::envelope::RefusalView;
+use quorate_views::texts::{DO_NOT_CALL, OR_ESCALATE};
 use rmcp::model::{CallToolResult, ContentBlock};
 use serde_json::json;
 
@@ -7,6 +9,7 @@ use crate::answer::Failure;
 use crate::model;
 use crate::server::CallError;
 use crate::tools::{CallReply, CallResult, Outcome};
+use crate::views;
 
 pub fn text(text: impl Into<String>) -> CallToolResult {
     CallToolResult::success(vec![ContentBlock::text(text.into())])
@@ -23,12 +26,12 @@ pub fn not_made(reason: &str) -> CallToolResult {
 
 /// A refusal for an agent that has no step to escalate.
 pub fn without_step(reason: &str) -> String {
-    reason.replace("Do not make this call. ", "").replace(", or escalate.", ".")
+    reason.replace(DO_NOT_CALL, "").replace(OR_ESCALATE, ".")
 }
 
 /// Returns a `forbidden` envelope, for a tool of the protocol.
 pub fn forbidden(message: &str) -> CallToolResult {
-    CallToolResult::structured(json!({ "ok": false, "error": { "code": "forbidden", "message": message } }))
+    CallToolResult::structured(json!({ "ok": false, "error": views::to_value(RefusalView::new("forbidden", message)) }))
 }
 
 pub fn sentence(error: &CallError) -> String {

@@ -25,7 +25,7 @@ pub mod visible;
 use std::fmt::Display;
 
 use agentprocess::json::{self, DEPTH_MAX, Object, Value};
-use quorate_views::View;
+use quorate_views::{Mismatch, View};
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
@@ -34,7 +34,7 @@ pub use actions::Actions;
 pub use context::{ACTIONS_SCHEME, INPUTS_SCHEME, RunContext, own_part};
 pub use data::{RunData, StepData};
 pub use input_files::{FILE_INPUTS_SCHEME, InputFiles, with_file_names};
-pub use journal::{Journal, NoticeDetails};
+pub use journal::Journal;
 pub use locale::Locale;
 pub use quorate_proto::views::{Change, ClosedItem, Comment, Event, EventKind};
 pub use quorate_views::input_file::InputFile;
@@ -49,7 +49,7 @@ pub fn read<T: DeserializeOwned>(json: &impl Display) -> serde_json::Result<T> {
     serde_json::from_str(&json.to_string()).map_err(|error| {
         // The name of a missing field is ours. So are the places before it, such as `step pay: `.
         let text = error.to_string();
-        if text.split_once("missing field `").is_some_and(|(places, _)| !places.contains(['"', '`'])) {
+        if text.split_once(Mismatch::MISSING_FIELD).is_some_and(|(places, _)| !places.contains(['"', '`'])) {
             return error;
         }
         serde_json::Error::custom(format!("byte {} does not fit {}", error.column(), std::any::type_name::<T>()))

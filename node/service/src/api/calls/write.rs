@@ -15,7 +15,9 @@ use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_views::View;
 use quorate_views::call_reply::{CallReply, Proposed, RecordedResult, Waiting};
 use quorate_views::claim::{ClaimAnswer, Extensions, Renewal};
+use quorate_views::run::EventAnswer;
 use quorate_views::server::Upload;
+use quorate_views::texts::DO_NOT_CALL;
 
 use super::call::Call;
 use super::route::group_of;
@@ -140,8 +142,8 @@ impl Api {
                 data.set("pausedUntil", paused_until.map(|until| until.to_string()));
             }
             Reply::WritesPaused(scope) => {
-                let advice = "Do not make this call. Your claim has ended, and the step goes on later.";
-                return Err(quorate_statemachine::shard::pauses::refusal(&scope, advice).into());
+                let advice = format!("{DO_NOT_CALL}Your claim has ended, and the step goes on later.");
+                return Err(quorate_statemachine::shard::pauses::refusal(&scope, &advice).into());
             }
             Reply::Reported => {}
             Reply::CallBegun { number, key } => {
@@ -176,9 +178,7 @@ impl Api {
                 let token = self.token(&call.caller.org, &claim).await?;
                 return Ok(Renewal { token, expires_at: claim.expires.to_string() }.into_json());
             }
-            Reply::EventSent { consumed_by } => {
-                data.set("consumedBy", consumed_by);
-            }
+            Reply::EventSent { consumed_by } => return Ok(EventAnswer { run_id: None, consumed_by }.into_json()),
             Reply::Uploaded { file, sha256, bytes } => {
                 return Ok(Upload { id: file.to_string(), sha256: hex(&sha256), bytes }.into_json());
             }
