@@ -9,6 +9,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use agentprocess::time::Timestamp;
+use quorate_proto::released_texts::SAME_CALL;
 use quorate_proto::{Code, Command, FeatureLevels, GroupId, Outcome, Refusal, Reply};
 use quorate_statemachine::layout::Layout;
 use quorate_statemachine::shard::topics::Topic;
@@ -209,10 +210,7 @@ pub async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + '
 
 /// The outcome of the call is unknown. The client repeats it with the same request id (ERR-RETRY).
 pub fn retry(why: &str) -> Refusal {
-    Refusal::new(
-        Code::Retry,
-        format!("the server could not answer ({why}); send the same call with the same requestId again"),
-    )
+    Refusal::new(Code::Retry, format!("the server could not answer ({why}); send the same {SAME_CALL} again"))
 }
 
 impl From<Unavailable> for Refusal {
