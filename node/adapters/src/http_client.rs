@@ -88,6 +88,25 @@ pub fn install_tls() {
     drop(rustls::crypto::ring::default_provider().install_default());
 }
 
+/// Whether the request failed because no trusted CA has signed the server's certificate.
+pub fn is_unknown_ca(error: &reqwest::Error) -> bool {
+    use rustls::CertificateError::{BadSignature, UnknownIssuer};
+
+    let mut next: Option<&(dyn std::error::Error + 'static)> = Some(error);
+    while let Some(cause) = next {
+        if let Some(rustls::Error::InvalidCertificate(fault)) = cause.downcast_ref() {
+            // The signature is bad if a trusted CA has the same name as the server's.
+            return matches!(fault, UnknownIssuer | BadSignature);
+        }
+        // The `source` of an I/O error skips the error that it wraps.
+        next = match cause.downcast_ref::<std::io::Error>().and_then(std::io::Error::get_ref) {
+            Some(wrapped) => Some(wrapped),
+            None => cause.source(),
+        };
+    }
+    false
+}
+
 /// The innermost error, since the outer ones only say that a request failed.
 pub fn root_cause(error: &reqwest::Error) -> String {
     let mut cause: &dyn std::error::Error = error;

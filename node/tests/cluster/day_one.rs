@@ -104,6 +104,10 @@ async fn the_files_of_config_init_give_a_cluster_with_tls() {
     let nodes: Vec<_> = site.hosts[..3].iter().map(|host| format!("https://{host}:8443")).collect();
     site.succeed(&format!("ready {} {ca} --wait 60", nodes.join(" ")));
     assert_eq!(site.run(&format!("ready {}", nodes[0])).0, 1, "the system does not know this CA");
+    for command in [format!("login {}", nodes[0]), format!("process list --server {}", nodes[0])] {
+        let (status, _, err) = site.run(&command);
+        assert!(status == 1 && err.contains("set --ca-file") && !err.contains("is the server running?"), "{err}");
+    }
     site.succeed(&format!("cluster drill --watch --seconds 1 --server {admin} --node {} {ca}", nodes.join(",")));
     let (status, hint) = http("GET", &format!("http://{first}:8443/"), "", "").await;
     assert_eq!((status, hint), (400, json!("This port uses TLS. Use https://\n")));

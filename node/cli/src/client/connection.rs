@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use clap::Args;
-use quorate_adapters::http_client::{client, client_trusting};
+use quorate_adapters::http_client::{client, client_trusting, is_unknown_ca};
 use quorate_http::http::bearer::BLIND_PROFILE;
 use quorate_model::input;
 use reqwest::{Client as Http, Url, header};
@@ -244,13 +244,17 @@ pub fn base_url(text: &str) -> anyhow::Result<String> {
     Ok(text.strip_suffix("/mcp").unwrap_or(text).to_owned())
 }
 
+/// Explains why a request to `url` got no answer, and suggests a fix.
+pub(crate) fn cannot_reach(url: &str, error: reqwest::Error) -> anyhow::Error {
+    let hint = if is_unknown_ca(&error) { "for a private CA, set --ca-file" } else { "is the server running?" };
+    anyhow::Error::new(error.without_url()).context(format!("cannot reach {url} ({hint})"))
+}
+
 /// The public URL of a server, also if `server` is its administration URL: that listener names the other one when it refuses a
 /// request without a token (RFC 9728).
 pub async fn public_url(http: &Http, server: &str) -> anyhow::Result<String> {
-    let error = || format!("cannot reach {server} (is the server running?)");
-    let get = async |path| {
-        http.get(format!("{server}{path}")).send().await.map_err(reqwest::Error::without_url).with_context(error)
-    };
+    let get =
+        async |path| http.get(format!("{server}{path}")).send().await.map_err(|error| cannot_reach(server, error));
     if get(METADATA).await?.status().is_success() {
         return Ok(server.to_owned());
     }

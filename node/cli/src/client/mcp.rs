@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
-use super::connection::Token;
+use super::connection::{Token, cannot_reach};
 use super::{REPEAT_INTERVAL, REPEAT_TIMEOUT, other_error};
 use crate::output::print_error_body;
 
@@ -97,8 +97,7 @@ impl Mcp {
                 Err(error) => error.is_connect() && !sent,
             };
             if is_known || start.elapsed() > REPEAT_TIMEOUT {
-                let answer = answer.map_err(reqwest::Error::without_url);
-                let (status, text) = answer.with_context(|| self.unreachable())?;
+                let (status, text) = answer.map_err(|error| cannot_reach(&self.url, error))?;
                 return self.read(status, &text);
             }
             sent = true;
@@ -110,8 +109,8 @@ impl Mcp {
     pub async fn resource(&self, uri: &str) -> anyhow::Result<Option<String>> {
         let call =
             serde_json::json!({ "jsonrpc": "2.0", "id": 1, "method": "resources/read", "params": { "uri": uri } });
-        let answer = super::answer(self.post(&call.to_string()).await?).await.map_err(reqwest::Error::without_url);
-        let (status, body) = answer.with_context(|| self.unreachable())?;
+        let answer = super::answer(self.post(&call.to_string()).await?).await;
+        let (status, body) = answer.map_err(|error| cannot_reach(&self.url, error))?;
         let answer: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
         match answer["result"]["contents"][0]["text"].as_str() {
             Some(text) => Ok(Some(text.to_owned())),
@@ -163,11 +162,6 @@ impl Mcp {
             request = request.header(SEEN_HEADER, seen);
         }
         Ok(request.header("accept", "application/json, text/event-stream").body(body.to_owned()))
-    }
-
-    fn unreachable(&self) -> String {
-        let hint = if self.url.starts_with("https") { "; for a private authority, set --ca-file" } else { "" };
-        format!("cannot reach {} (is the server running?{hint})", self.url)
     }
 
     fn read(&self, status: StatusCode, text: &str) -> anyhow::Result<Box<RawValue>> {

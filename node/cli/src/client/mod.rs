@@ -19,7 +19,7 @@ use reqwest::{Method, RequestBuilder, StatusCode, Url};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use self::connection::Token;
+use self::connection::{Token, cannot_reach};
 use crate::output::print_error_body;
 
 pub use self::connection::Connection;
@@ -107,9 +107,7 @@ impl Client {
         let token = self.token.text(&self.http).await?;
         let request = || self.http.request(method.clone(), &url).bearer_auth(&token).body(body.clone());
         let answer = if method == Method::GET { answer(request()).await } else { change(request).await };
-        let answer = answer.map_err(reqwest::Error::without_url);
-        let hint = if url.starts_with("https") { "; for a private authority, set --ca-file" } else { "" };
-        let (status, text) = answer.with_context(|| format!("cannot reach {url} (is the server running?{hint})"))?;
+        let (status, text) = answer.map_err(|error| cannot_reach(&url, error))?;
         if status.is_success() {
             return Ok(Ok(text));
         }
@@ -126,9 +124,9 @@ impl Client {
         let url = Url::parse_with_params(&format!("{}{path}", self.base_url), query)?;
         let token = self.token.text(&self.http).await?;
         let request = self.http.get(url.clone()).bearer_auth(token).timeout(DOWNLOAD_TIMEOUT);
-        let error = || format!("cannot reach {url} (is the server running?)");
-        let response = tokio::time::timeout(TIMEOUT, request.send()).await.with_context(error)?;
-        let mut response = response.map_err(reqwest::Error::without_url).with_context(error)?;
+        let response =
+            tokio::time::timeout(TIMEOUT, request.send()).await.with_context(|| format!("{url} does not answer"))?;
+        let mut response = response.map_err(|error| cannot_reach(url.as_str(), error))?;
         let status = response.status();
         if !status.is_success() {
             let text = tokio::time::timeout(TIMEOUT, response.text()).await.ok().and_then(Result::ok);
