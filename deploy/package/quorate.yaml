@@ -46,7 +46,7 @@ auth:
 #  secret_file: /etc/quorate/secret
 #  tls: { certificate: /etc/quorate/node.pem, key: /etc/quorate/node.key, authority: /etc/quorate/ca.pem }
 
-# Webhook for notifications, such as about overdue steps. Set WEBHOOK_SECRET in /etc/quorate/environment.
+# Webhook for operator alerts, such as about overdue steps. Set WEBHOOK_SECRET in /etc/quorate/environment.
 #notifications:
 #  webhook_url: https://hooks.example.com/quorate
 #  secret_env: WEBHOOK_SECRET

@@ -74,7 +74,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Notifications of shard {{ $labels.group }} have waited for {{ $value | humanizeDuration }}
+          summary: Operator alerts of shard {{ $labels.group }} have waited for {{ $value | humanizeDuration }}
           runbook_url: docs/operators/runbooks.md#notifications-are-not-sent
 
       - alert: QuorateWebhookStuck
@@ -106,7 +106,7 @@ groups:
             or (quorate_notice_messages_abandoned_total > 0 unless quorate_notice_messages_abandoned_total offset 1h)
         labels: { severity: warning }
         annotations:
-          summary: A channel or the mail server refuses the notices of {{ $labels.instance }}
+          summary: A channel or the mail server refuses the notifications of {{ $labels.instance }}
           runbook_url: docs/operators/runbooks.md#a-receiver-refuses-notices
 
       - alert: QuorateWorkUnclaimed
@@ -153,7 +153,7 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: Actions wait, because they cannot be announced in the store of the backup{{ with $labels.reason }} ({{ . }}){{ end }}
+          summary: Actions wait, because their intent records cannot be written to the store of the backup{{ with $labels.reason }} ({{ . }}){{ end }}
           runbook_url: docs/operators/runbooks.md#announcements-fail
 
       - alert: QuorateClusterUnconfirmed
@@ -169,7 +169,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Calls are made without announcements, so a restore could repeat them
+          summary: Calls are executed without intent records, so a restore could duplicate them
           runbook_url: docs/operators/runbooks.md#the-store-is-waived
 
       - alert: QuorateRestoredRunsWait

@@ -112,7 +112,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: q }
             exp_annotations:
-              summary: Actions wait, because they cannot be announced in the store of the backup
+              summary: Actions wait, because their intent records cannot be written to the store of the backup
               runbook_url: docs/operators/runbooks.md#announcements-fail
 
   - name: Missing replicas cause one alert, also while the leader changes

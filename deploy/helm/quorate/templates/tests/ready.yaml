@@ -1,4 +1,4 @@
-{{- /* `helm test`: each node can serve calls, the Service reaches one, and the cluster has settled. */}}
+{{- /* `helm test`: each node can serve calls, the Service reaches one, and the cluster is stable. */}}
 {{- $name := include "quorate.name" . }}
 {{- $scheme := ternary "https" "http" (not (empty .Values.tls.adminSecret)) }}
 apiVersion: v1
