@@ -11,7 +11,7 @@ use reqwest::Url;
 /// Do agent steps with a script, a model or agentd
 ///
 /// Claims ready steps, renews their leases, uploads files and submits the results. Waits while a service is down, and
-/// escalates a step that it cannot finish. It makes approved actions itself, with the tools of --mcp-config.
+/// escalates a step that it cannot finish. It executes approved actions itself, with the tools of --mcp-config.
 /// Next to a running quorate dev, it needs no connection options.
 ///
 ///   quorate worker --mode live --process supplier-onboarding -- examples/screen
@@ -91,25 +91,25 @@ pub(crate) struct Limits {
     /// Number of steps at the same time
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = value_parser!(u16).range(1..=1000))]
     pub concurrency: u16,
-    /// Start at most this many tries in this time, such as 10/30s or 5/s
+    /// Start at most this many attempts in this time, such as 10/30s or 5/s
     #[arg(long, value_name = "N/SPAN", value_parser = rate)]
     pub rate: Option<(u32, Duration)>,
     /// Escalate a step that has waited this long for a service, or for a broken worker
     #[arg(long, value_name = "SPAN", default_value = "24h", value_parser = duration)]
     pub escalate_after: Duration,
-    /// Time limit for all tries of a step
+    /// Time limit for all attempts at a step
     #[arg(long, value_name = "SPAN", default_value = "30m", value_parser = duration)]
     pub timeout: Duration,
-    /// Escalate a step after this many failed tries or refused results
+    /// Escalate a step after this many failed attempts or refused results
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u32).range(1..=100))]
     pub tries: u32,
     /// Escalate a step after this many of its leases have expired
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u32).range(1..))]
     pub max_expiries: u32,
-    /// Limit for the standard output of one try, and for its standard error
+    /// Limit for the standard output of one attempt, and for its standard error
     #[arg(long, value_name = "BYTES", default_value_t = 16 << 20, value_parser = value_parser!(u64).range(1..=1 << 30))]
     pub max_output: u64,
-    /// How long running steps may continue after SIGTERM or Ctrl-C, before the worker gives them back
+    /// How long running steps may continue after SIGTERM or Ctrl-C, before the worker releases their claims
     #[arg(long, value_name = "SPAN", default_value = "25s", value_parser = duration)]
     pub drain: Duration,
 }
@@ -138,7 +138,7 @@ pub(crate) struct Connection {
     /// PEM file with CAs to trust for HTTPS, besides those of the system
     #[arg(long, value_name = "FILE")]
     pub ca_file: Option<PathBuf>,
-    /// Also work for a copy of a cluster. It repeats the calls of its original, so use only the tools of test systems
+    /// Also work for a copy of a cluster. It duplicates the calls of its original, so use only the tools of test systems
     #[arg(long)]
     pub allow_copy: bool,
     /// Data folder of `quorate dev`
@@ -170,13 +170,13 @@ pub(crate) struct ModelArgs {
     /// Field of each request to the model, such as temperature=0; repeat it for several
     #[arg(long, value_name = "NAME=VALUE", requires = "model", value_parser = pair)]
     pub model_param: Vec<(String, String)>,
-    /// Budget of requests to the model for all tries of a step
+    /// Budget of requests to the model for all attempts at a step
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = value_parser!(u32).range(1..))]
     pub max_turns: u32,
-    /// Budget of input and output tokens for all tries of a step
+    /// Budget of input and output tokens for all attempts at a step
     #[arg(long, value_name = "N", default_value_t = 200_000, value_parser = value_parser!(u64).range(1..))]
     pub max_tokens: u64,
-    /// Budget of the model's tool calls and proposals for all tries of a step
+    /// Budget of the model's tool calls and proposals for all attempts at a step
     #[arg(long, value_name = "N", default_value_t = 200, value_parser = value_parser!(u64).range(1..))]
     pub max_calls: u64,
     /// Limit for the earlier files that the model gets in one step; 0 sends none

@@ -36,10 +36,10 @@ pub struct TesterArgs {
     /// Script and its arguments, as for a worker. It gets the mode `test`, and must then cause no effect
     #[arg(last = true, value_name = "PROGRAM", conflicts_with = "model")]
     command: Vec<OsString>,
-    /// Time limit for each try
+    /// Time limit for each attempt
     #[arg(long, value_name = "SPAN", default_value = "30m", value_parser = duration)]
     timeout: Duration,
-    /// Count a case as escalated after this many failed tries or refused results
+    /// Count a case as escalated after this many failed attempts or refused results
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u32).range(1..=100))]
     tries: u32,
     #[command(flatten)]
@@ -177,7 +177,7 @@ impl Tester {
                 Err(Failure::Lost(error)) => bail!(error),
             };
             if task.try_number >= self.tries {
-                return Ok(Err(format!("Gave up after try {}: {}", task.try_number, task.issues.join("; "))));
+                return Ok(Err(format!("Gave up after attempt {}: {}", task.try_number, task.issues.join("; "))));
             }
             task.try_number += 1;
         }

@@ -155,7 +155,7 @@ impl Dispatcher {
             }
             match self.postponed.len() {
                 0 => log!("no step is ready"),
-                count => log!("no step is ready; steps that wait for a later try: {count}"),
+                count => log!("no step is ready; steps that wait for a later attempt: {count}"),
             }
             return Ok(false);
         }
@@ -211,7 +211,7 @@ impl Dispatcher {
         self.give_backs.spawn(async move {
             let given = worker.server.write::<Value>(&ready.run_id, "quorate_give_back", arguments, GIVE_BACK_TIMEOUT);
             if let Err(error) = given.await {
-                log!("{ready}: cannot give it back, so it waits for the end of its lease: {error}");
+                log!("{ready}: cannot release its claim, so it waits for the end of its lease: {error}");
             }
         });
     }
@@ -313,7 +313,7 @@ impl Dispatcher {
         self.worker.is_draining.store(true, Ordering::Relaxed);
         let limit = self.worker.args.limits.drain;
         if !self.tasks.is_empty() {
-            log!("stopping: running steps have {limit:?} to finish; another signal gives them back now");
+            log!("stopping: running steps have {limit:?} to finish; another signal releases their claims now");
         }
         tokio::select! {
             () = self.join_all() => (),

@@ -56,7 +56,11 @@ impl Metrics {
         registry.register("running_steps", "Steps in progress", self.running.clone());
         registry.register("slots", "The value of --concurrency", self.slots.clone());
         registry.register("broken", "1 while failures keep the worker from claiming steps", self.broken.clone());
-        registry.register("failed_tries", "Tries that failed or whose result was refused", self.failed_tries.clone());
+        registry.register(
+            "failed_tries",
+            "Attempts that failed or whose result was refused",
+            self.failed_tries.clone(),
+        );
         registry.register("failed_calls", "Requests to the server without a usable answer", self.failed_calls.clone());
         registry.register("model_tokens", "Input and output tokens of --model", self.model_tokens.clone());
         let registry = Arc::new(registry);

@@ -21,7 +21,7 @@ pub fn error(text: impl Into<String>) -> CallToolResult {
 
 /// Returns the error for a call that was not made. `reason` is a sentence.
 pub fn not_made(reason: &str) -> CallToolResult {
-    error(format!("The call was not made. {reason}"))
+    error(format!("The call was not executed. {reason}"))
 }
 
 /// A refusal for an agent that has no step to escalate.

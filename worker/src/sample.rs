@@ -185,7 +185,7 @@ async fn check(mut answer: Answer, task: &Task) -> Result<(), Failure> {
 fn explain(failure: Failure) -> String {
     match failure {
         Failure::Retry(issues) => format!("the result would be refused:\n{}", issues.join("\n")),
-        Failure::Temporary { note, .. } => format!("the step would wait for a later try: {note}"),
+        Failure::Temporary { note, .. } => format!("the step would wait for a later attempt: {note}"),
         Failure::Escalate(note)
         | Failure::OverLimit(note)
         | Failure::CallFailed(note)

@@ -46,7 +46,7 @@ pub fn own_profiles(args: &Connection) -> &'static str {
 
 /// A server with this profile is a copy of another cluster.
 pub const COPY_PROFILE: &str = "quorate-copy-1";
-pub const COPY_REFUSAL: &str = "The cluster is a copy, and would repeat the calls of its original. Check --server. If all tools here are \
+pub const COPY_REFUSAL: &str = "The cluster is a copy, and would duplicate the calls of its original. Check --server. If all tools here are \
     those of test systems, add --allow-copy.";
 
 #[derive(Debug)]

@@ -217,7 +217,7 @@ impl Step<'_> {
                 },
                 FailureAction::Retry(issues) => {
                     let number = self.task.try_number;
-                    log!("{}: try {number} failed: {}", self.task.ready, issues.join("; "));
+                    log!("{}: attempt {number} failed: {}", self.task.ready, issues.join("; "));
                     self.task.try_number += 1;
                     self.task.issues = issues;
                     RETRY_PAUSE * number

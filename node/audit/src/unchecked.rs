@@ -125,7 +125,7 @@ impl Subject {
             Self::LostCalls => {
                 "calls that the log lacks after retention, a later restore or an older release".to_owned()
             }
-            Self::OutsideCalls => "calls made without Quorate (audit reconcile)".to_owned(),
+            Self::OutsideCalls => "calls executed without Quorate (audit reconcile)".to_owned(),
             Self::Signer => "the signer (--key)".to_owned(),
         }
     }

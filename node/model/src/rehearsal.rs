@@ -41,7 +41,7 @@ pub struct Move {
     /// For `submit`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub output: Option<ExactObject>,
-    /// For `submit`: the calls that the agent proposes, in their order. None is made.
+    /// For `submit`: the calls that the agent proposes, in their order. None is executed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub actions: Vec<ProposedCall>,
     /// For `submit`: names of files that count as uploaded evidence.
@@ -173,7 +173,7 @@ pub struct Turn {
     /// The tools whose calls the agent can propose with `submit`.
     #[serde(default)]
     pub proposes: Vec<String>,
-    /// For people: the actions that this approval allows, or that this step would make.
+    /// For people: the actions that this approval allows, or that this step would execute.
     pub actions: Option<String>,
 }
 

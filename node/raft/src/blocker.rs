@@ -129,7 +129,7 @@ impl BlockedWork {
     pub fn text(self) -> &'static str {
         match self {
             Self::Nothing => "Nothing waits",
-            Self::AnnouncedCalls => "Actions and other announced calls wait",
+            Self::AnnouncedCalls => "Actions and other calls that need an intent record wait",
             Self::Effects => "Schedules, messages, receipts, deletion and steps with writing tools wait",
             Self::Writes => "All writes are refused",
         }
@@ -147,13 +147,13 @@ impl Blocker {
     pub fn advice(&self) -> &'static str {
         match self.reason {
             BlockReason::Replaced => "Stop this cluster. If the takeover was a mistake",
-            BlockReason::Held => "To see all that is left, and to release it",
+            BlockReason::Held => "To see all that is left, and to end maintenance mode",
             BlockReason::Unconfirmed | BlockReason::StoreFails | BlockReason::EarlierStore => {
                 "Repair the store. To go on without it"
             }
             BlockReason::StoreEmptied => "Check its mount, or bring its objects back. To go on without them",
             BlockReason::NoCreateOnly => "Use a store with conditional writes. To go on without them",
-            BlockReason::StoreWaived => "Repair the store, which ends the waiver. To test it",
+            BlockReason::StoreWaived => "Repair the store, which ends the override. To test it",
         }
     }
 

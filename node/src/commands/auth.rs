@@ -28,7 +28,7 @@ enum AuthCommand {
     /// List who reads a run, or what a person may do in all processes
     #[command(after_help = who(Operations::review_access))]
     Review(Review),
-    /// Sign a person out of the pages in all browsers. Block the account at your identity provider first
+    /// Sign a person out of the web UI in all browsers. Block the account at your identity provider first
     #[command(after_help = who(Operations::end_sessions))]
     EndSessions {
         /// E-mail address or identity id

@@ -65,7 +65,7 @@ enum BackupCommand {
         #[arg(long, value_name = "SECONDS", default_value_t = 600)]
         wait: u64,
     },
-    /// After a change of backup.url on all nodes: copy the announcements of calls from the earlier store, which is then no longer needed
+    /// After a change of backup.url on all nodes: copy the intent records from the earlier store, which is then no longer needed
     #[command(after_help = who(Operations::move_store))]
     Move {
         #[command(flatten)]

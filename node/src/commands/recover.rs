@@ -30,8 +30,8 @@ use crate::config::{ClusterConfig, Config};
 /// recovered from the folder with its latest data. Without --accept-data-loss, this command only shows what would be recovered and
 /// what is lost.
 ///
-/// Completed writes are lost if only lost nodes had them. If the client repeats such a request, it takes effect again. The command
-/// says if the backup has more, and applies its protections. The new cluster is held until `quorate cluster finish-restore` releases it.
+/// Completed writes are lost if only lost nodes had them. If the client retries such a request, it takes effect again. The command
+/// says if the backup has more, and applies its protections. The new cluster is in maintenance mode until `quorate cluster finish-restore` ends it.
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Recover {

@@ -21,7 +21,7 @@ const LOST_AND_FOUND: &str = "lost+found";
 /// Restore a cluster from its backup, as a new cluster of one node
 ///
 /// Writes to the empty data folder in the settings. Then start the node, and let other nodes join as usual. The new cluster is
-/// held until `quorate cluster finish-restore` releases it: schedules, messages, deletion and steps with writing tools wait.
+/// in maintenance mode until `quorate cluster finish-restore` ends it: schedules, messages, deletion and steps with writing tools wait.
 /// Exits with status 1 and restores nothing if the backup has a gap, ends before --at, or continues in another store.
 ///
 ///   quorate restore --config quorate.yaml

@@ -195,7 +195,7 @@ impl Config {
         }
         let Some(name) = &self.notifications.secret_env else {
             let message = "required with webhook_url; set the name of the environment variable with the secret that \
-                           signs notifications";
+                           signs operator alerts";
             return errors.add("notifications.secret_env", message);
         };
         if environment.get(name).is_none_or(|secret| secret.len() < WEBHOOK_SECRET_BYTES_MIN) {

@@ -32,7 +32,7 @@ pub(super) struct DevGatewayArgs {
     /// Also start a gateway in front of the tool servers in this mcp.json. Its agent key is in DIR/gateway.key
     #[arg(id = "gateway", long = "gateway", value_name = "FILE")]
     mcp_config: Option<PathBuf>,
-    /// Apply the process in this folder, and let the gateway hold calls in it. `quorate gateway init` writes such a folder
+    /// Apply the process in this folder, and let the gateway use it for pending calls. `quorate gateway init` writes such a folder
     #[arg(long, value_name = "FOLDER", requires = "gateway")]
     hold: Option<PathBuf>,
     /// Address of the gateway [default: 127.0.0.1:8090, or any free port if --listen has port 0]

@@ -82,13 +82,13 @@ pub(crate) struct Dev {
     /// Make the clock of one node wrong by some milliseconds
     #[arg(long, value_name = "NODE=MS", hide = true, value_parser = parse_clock_skew, conflicts_with = "test_clock")]
     test_clock_skew: Option<(u16, i64)>,
-    /// Count no runs for the figures in the background, to measure what that costs
+    /// Count no runs for the analytics in the background, to measure what that costs
     #[arg(long, hide = true)]
     test_no_counting: bool,
     /// Ask this evaluator the questions of checks. Without it, a script answers instead of a model
     #[arg(long, value_name = "URL")]
     evaluator_url: Option<String>,
-    /// Send notifications to this webhook instead of the log. The secret that signs them is in DIR/notify-key
+    /// Send operator alerts to this webhook instead of the log. The secret that signs them is in DIR/notify-key
     #[arg(long, value_name = "URL")]
     notify_url: Option<String>,
     /// A secret that bindings can name. It is in DIR/secrets/NAME, which is created if it is missing

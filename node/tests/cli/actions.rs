@@ -278,12 +278,12 @@ async fn commands_say_that_a_return_overrides_a_limit() {
     let groups = payout.json("ops", "runs escalations");
     let return_all = format!("runs return {} --note Yes --yes", groups["groups"][0]["id"].as_str().unwrap());
     let refused = dev.says("ops", &return_all, "needs a decision of its own");
-    assert!(refused.contains(&format!("runs show {}", payout.run)) && !refused.contains("repeat the"), "{refused}");
+    assert!(refused.contains(&format!("runs show {}", payout.run)) && !refused.contains("retry the"), "{refused}");
 
     dev.says("ops", "work list", "Escalation:");
     let view = payout.json("ops", &format!("runs show {}", payout.run));
     let item = view["workItems"][0]["id"].as_str().unwrap();
-    let said = dev.says("ops", &format!("work decide {item} returned --note Yes --yes"), "makes this call anyway");
+    let said = dev.says("ops", &format!("work decide {item} returned --note Yes --yes"), "executes this call anyway");
     assert!(said.contains("this action adds €48.00") && said.contains("Payment (amount): €48.00"), "{said}");
 
     payout.make(&payout.claim("pay").await, 1, "done").await;

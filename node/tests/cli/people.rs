@@ -227,7 +227,7 @@ fn operators_repair_runs_in_flight() {
     assert_eq!(ok(OPS, "work waiting --group g_finance"), "nothing waits\n");
     assert!(ok(MIRA, "work waiting --person mira@example.com").contains("stock-count 1"));
     assert!(ok(MIRA, "work deputy set --to fin@example.com --since 2999-01-01").contains("no end"));
-    assert_eq!(ok(MIRA, "work deputy remove"), "no deputies\n");
+    assert_eq!(ok(MIRA, "work deputy remove"), "no delegates\n");
 
     assert!(!ok(OPS, &format!("runs show {run}")).contains("to stop this run"));
     ok(MIRA, &format!("runs request-stop {run} --reason Twice"));

@@ -58,7 +58,7 @@ async fn an_operator_settles_one_call_and_then_several() {
     says(&format!("runs free-call {one} pay 1 --reason r --yes --json"), "needs_second_person");
 
     says("calls list --outcome done", &format!("{one} pay 1 in payout, by agent-1"));
-    says("calls list --outcome done", "Settled by: ops@example.com");
+    says("calls list --outcome done", "Reconciled by: ops@example.com");
     says("calls list --limit 2", "For older calls, add: --cursor");
     says("calls list --tool bank/pay --outcome unknown --json", &two);
     says("calls list --approver fin@example.com", "no call matches");

@@ -84,7 +84,7 @@ async fn each_node_is_emptied_as_soon_as_the_previous_one_is_ready() {
     let url = cluster.admin_url(1);
     let arguments = ["cluster", "wait", "--nodes", "3", "--timeout", "50", "--no-token", "--server", &url];
     let (status, output, error) = tokio::task::block_in_place(|| run(&arguments));
-    assert!(status == 0 && output == "The cluster has settled.\n", "{output}{error}");
+    assert!(status == 0 && output == "The cluster is stable.\n", "{output}{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -36,7 +36,7 @@ pub async fn release(new: &Cluster, old: &Cluster) {
         has_consented |= consent != Consent::None;
         let result = try_release(new, consent.clone()).await;
         report::note(format_args!("RELEASE of cluster {} with {consent:?}: {result:?}", new.number));
-        let Some(why) = result.err().filter(|why| !why.contains("is not held")) else { return Ok(()) };
+        let Some(why) = result.err().filter(|why| !why.contains("is not in maintenance mode")) else { return Ok(()) };
         if why.contains("still writes there") {
             old.cut_off();
         }

@@ -119,7 +119,7 @@ class Proof:
 
     def the_login_outlasts_an_outage_of_the_provider(self) -> None:
         (self.bed.folder / "provider.down").touch()
-        self.wait_for_answers("not made")
+        self.wait_for_answers("not executed")
         (self.bed.folder / "provider.down").unlink()
         self.wait_for_answers("team with")
         assert self.count("invalid_grant") == 0
@@ -136,7 +136,7 @@ class Proof:
         approve(self.bed, held.held["id"])
         # The approved call meets the revoked token first.
         time.sleep(3)
-        self.wait_for_answers("not made", COMMAND)
+        self.wait_for_answers("not executed", COMMAND)
         wait_for("the status", lambda: COMMAND in request(self.gateways[1].status_port, "/readyz")[1])
         assert self.count("payment") == 0
         assert self.count("invalid_grant") == 1, "a rejected refresh token must not be sent again"

@@ -76,7 +76,7 @@ class HeldWorkday:
         assert answer.held, answer
         if answer.held["id"] in self.runs:
             # Only the very last call may pass for a retry without an error.
-            assert call == self.last_writes[call.agent] or "Nothing new was held" in answer.text, f"dropped: {call}"
+            assert call == self.last_writes[call.agent] or "No new call is pending" in answer.text, f"dropped: {call}"
             extra = {"quorate_again": answer.held["id"]}
             answer = self.call(call, **extra)
             self.counts["calls with quorate_again"] += 1

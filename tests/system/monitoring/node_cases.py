@@ -200,7 +200,7 @@ def webhook_stops(experiment: Experiment) -> None:
     cause_message(cluster, 10 * MINUTE_S)
     experiment.wait_for_series("quorate_notifications_sent_total > 0")
     webhook.stop()
-    check_stuck_message(experiment, cluster, "cannot send notifications")
+    check_stuck_message(experiment, cluster, "cannot send operator alerts")
 
 
 @cases.add(Onset.AT_START, "QuorateNotificationsStuck")
@@ -209,7 +209,7 @@ def webhook_never_answers(experiment: Experiment) -> None:
     webhook = use_webhook(experiment, node)
     experiment.start()
     cluster.publish("agent: do it, due: 1m")
-    check_stuck_message(experiment, cluster, "cannot send notifications")
+    check_stuck_message(experiment, cluster, "cannot send operator alerts")
     webhook.start()
     node.set_faults(Faults(skipped_s=45 * MINUTE_S))
     experiment.wait_until_quiet()
@@ -225,7 +225,7 @@ def mail_server_stops(experiment: Experiment) -> None:
     cause_message(cluster, 10 * MINUTE_S)
     experiment.wait_for_series("quorate_notice_messages_sent_total > 0")
     server.stop()
-    check_stuck_message(experiment, cluster, "cannot send a notice")
+    check_stuck_message(experiment, cluster, "cannot send a notification")
 
 
 @cases.add(Onset.AT_START, "QuorateNotificationsStuck")
@@ -234,7 +234,7 @@ def mail_server_never_answers(experiment: Experiment) -> None:
     use_mail_server(experiment, node)
     experiment.start()
     cluster.publish(*APPROVAL)
-    check_stuck_message(experiment, cluster, "cannot send a notice")
+    check_stuck_message(experiment, cluster, "cannot send a notification")
 
 
 def check_unclaimed_step(experiment: Experiment, cluster: Cluster) -> None:

@@ -90,7 +90,7 @@ impl<'a> Calls<'a> {
         let result = match called {
             CallReply::Made(result) if caller.rules.need_permission(&tool) => result,
             CallReply::Recorded(Recorded { result, .. }) => {
-                children.progress.log(&format!("the call of {path} is a repeat, and gets the recorded result"));
+                children.progress.log(&format!("the call of {path} is a retry, and gets the recorded result"));
                 result
             }
             CallReply::Proposed(proposed) => {

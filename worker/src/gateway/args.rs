@@ -18,13 +18,13 @@ pub struct GatewayArgs {
     /// Give tools only to the steps of this process; repeat it for several (default: each process whose bindings name tools)
     #[arg(long, value_name = "NAME")]
     pub(super) process: Vec<String>,
-    /// How long after the end of a deferred call the same call gets its result
+    /// How long after the end of a pending call the same call gets its result
     #[arg(long, value_name = "SPAN", default_value = "1h", value_parser = duration)]
     pub(super) repeat_window: Duration,
-    /// How long a deferred call may wait. If it has not begun by then, it is never made
+    /// How long a pending call may wait. If it has not begun by then, it is never executed
     #[arg(long, value_name = "SPAN", default_value = "7d", value_parser = lifetime)]
     pub(super) expire_after: Duration,
-    /// Limit for the open deferred calls of one agent
+    /// Limit for the pending calls of one agent
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = value_parser!(u16).range(1..=1000))]
     pub(super) max_held: u16,
     /// Limit for the running calls of one tool server

@@ -66,7 +66,7 @@ impl Decisions {
         }
         if self.is_corrected() {
             sentences.push(
-                "This answer is about the corrected call. Say so, and make no call for the difference.".to_owned(),
+                "This answer is about the corrected call. Say so, and send no call for the difference.".to_owned(),
             );
         }
         sentences.extend(self.notes.iter().map(|note| format!("An approver's note: {}", exact::to_string(note))));

@@ -35,8 +35,8 @@ const LONGEST_POLL: Duration = Duration::from_secs(1);
 /// The longest wait without progress notifications. Many clients and proxies give up after a minute.
 const SILENT_WAIT_MAX: Duration = Duration::from_secs(50);
 const WAIT_MAX: Duration = Duration::from_mins(10);
-const UNCONFIRMED: &str = "The cluster has not confirmed this call yet, so it may or may not be held. Call it again with the same \
-    arguments: it is never held twice.";
+const UNCONFIRMED: &str = "The cluster has not confirmed this call yet, so it may or may not be pending. Retry it with the same arguments: \
+    that never creates a duplicate.";
 
 /// What an agent says about a call. The tool gets none of it.
 pub struct CallOptions {
@@ -213,7 +213,7 @@ impl Gateway {
     pub(super) async fn find_call(&self, agent: &Agent, id: &str) -> Result<(HeldCall, String), CallError> {
         let process = self.args.hold.as_deref().unwrap_or_default();
         let about = self.cluster.check_call(Some(agent), json!({ "process": process }), SHORT_TIMEOUT);
-        let unknown = "There is no held call with this id. Use the id in the answer “Not done yet”.";
+        let unknown = "There is no pending call with this id. Use the id in the answer “Not done yet”.";
         match tokio::try_join!(Box::pin(self.held_call(agent, id)), Box::pin(about)) {
             Ok((call, about)) if call.process() == process => Ok((call, about.runs_url)),
             Err(error) if !error.is("not_found") => Err(error),

@@ -271,15 +271,15 @@ impl HeldCall {
         // First, so that no model takes an old result for a new effect.
         let notice = match repeat {
             Repeat::Ambiguous => Some(format!(
-                "[Nothing new was held. You have asked for the same call before your later ones, and it keeps that place. To make \
-                 it once more after them, repeat it with the argument quorate_again: \"{id}\".]\n"
+                "[No new call is pending. You have asked for the same call before your later ones, and it keeps that place. To execute \
+                 it once more after them, call it with the argument quorate_again: \"{id}\".]\n"
             )),
             Repeat::Reordered => Some(format!(
-                "[Nothing new was held. You have asked for the same values before, with another order of keys, and the tool gets that \
-                 one. If you mean a second call, repeat it with the argument quorate_again: \"{id}\".]\n"
+                "[No new call is pending. You have asked for the same values before, with another order of keys, and the tool gets that \
+                 one. If you mean a second call, send it with the argument quorate_again: \"{id}\".]\n"
             )),
             Repeat::Retry if !state.is_open() => Some(format!(
-                "[Nothing was sent now. This is what became of the same call before. If you mean a second call, repeat it with the \
+                "[Nothing was sent now. This is what became of the same call before. If you mean a second call, send it with the \
                  argument quorate_again: \"{id}\".]\n"
             )),
             Repeat::Retry | Repeat::No => None,
@@ -345,22 +345,22 @@ impl HeldCall {
             State::Failed => tool_answer.unwrap_or_else(|| "The call has failed.".to_owned()),
             State::Waiting | State::Running => not_yet(),
             State::Withdrawn => {
-                "The call is withdrawn, and was not made. If you have later calls that wait, a person confirms \
+                "The call is withdrawn, and was not executed. If you have later calls that wait, a person confirms \
                 that they do not need it."
                     .to_owned()
             }
             State::Done => self.output(RESULT).or(self.summary(MAKE)).unwrap_or_default().to_owned(),
             State::Rejected => {
                 let note = self.rejection().unwrap_or_default();
-                format!("The call was not made: a person has rejected it. Reason: {note}")
+                format!("The call was not executed: a person has rejected it. Reason: {note}")
             }
-            State::Refused => format!("The call was not made. {}", self.summary(PROPOSE).unwrap_or_default()),
+            State::Refused => format!("The call was not executed. {}", self.summary(PROPOSE).unwrap_or_default()),
             State::NotMade => {
                 let reason = self.summary(MAKE).map_or_else(|| format!("Its run has ended. {ending}"), str::to_owned);
-                format!("The call was not made. {}", reason.trim_end())
+                format!("The call was not executed. {}", reason.trim_end())
             }
             State::Unknown => {
-                format!("The run of this call has ended early. Whether the call was made is at {url} {ending}")
+                format!("The run of this call has ended early. Whether the call was executed is at {url} {ending}")
                     .trim_end()
                     .to_owned()
             }

@@ -17,7 +17,7 @@ use crate::tools::{Call, CallReply, CallResult, Caller, Holder, OpenAction, Outc
 
 /// The pause between two checks of a call that another request is making.
 const RUNNING_PAUSE: Duration = Duration::from_millis(250);
-const STILL_RUNNING: &str = "Not done yet: the same call is running, and is not made twice. Call it again for its result. \
+const STILL_RUNNING: &str = "Not done yet: the same call is running, and is not executed twice. Call it again for its result. \
     If it never ends, escalate the step.";
 pub const STILL_MAKING: &str =
     "Not done yet: an action is running. Call make_actions again. If it never ends, escalate the step.";
@@ -163,7 +163,9 @@ impl Gateway {
         };
         let caller = claim.caller();
         if !caller.rules.make_actions() {
-            return replies::error("This step makes no actions. A later step makes those that you have proposed.");
+            return replies::error(
+                "This step executes no actions. A later step executes those that you have proposed.",
+            );
         }
         for open in caller.open_actions() {
             while let Err(failure) = Box::pin(self.make_action(&claim, &open, &caller)).await {
@@ -188,7 +190,8 @@ impl Gateway {
                 }
             }
         }
-        let start = if caller.is_live() { "All actions are done or skipped." } else { "A test run makes no action." };
+        let start =
+            if caller.is_live() { "All actions are done or skipped." } else { "A test run executes no action." };
         match caller.list_actions().await {
             Ok(actions) => replies::text(format!("{start} Submit the step now.\n{}", exact::to_string(&actions))),
             Err(failure) => replies::error(format!("{start} {}", replies::explain(failure))),

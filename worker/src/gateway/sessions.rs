@@ -143,7 +143,7 @@ impl Session {
 fn warning(server: &str) -> String {
     format!(
         "You have a new session with the tool server {server}. It lacks what you have selected or opened before. \
-         If this call needs that, set it up again. Then repeat the call. If this keeps happening, an operator must \
+         If this call needs that, set it up again. Then retry the call. If this keeps happening, an operator must \
          route you to one gateway, or mark the server as stateless."
     )
 }

@@ -25,7 +25,7 @@ struct ToolServers {
     ca_file: Option<PathBuf>,
 }
 
-/// Accept the tools of mcp.json, and write a process that holds each write for a person
+/// Accept the tools of mcp.json, and write a process in which each write waits for approval
 ///
 /// Starts or calls each tool server once. Review the files, and publish the folder with quorate process apply.
 #[derive(clap::Args)]
@@ -89,7 +89,7 @@ impl ToolServers {
                 Ok(offer) => {
                     if offer.may_keep_state && !old.has_server(&name) {
                         print(&format!(
-                            "Each agent gets its own session with {name}, and a restart ends its held calls. If it keeps nothing \
+                            "Each agent gets its own session with {name}, and a restart ends its pending calls. If it keeps nothing \
                              in a session, add \"stateless\": true to its entry."
                         ));
                     }

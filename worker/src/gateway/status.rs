@@ -98,7 +98,7 @@ impl Gateway {
         let about = self.cluster.check_call(None, json!({ "process": process }), SHORT_TIMEOUT).await;
         if about.is_ok_and(|about| !has_sessions(&about)) {
             log!(
-                "Warning: all agents share the state of {servers}, and a held call can be made in another session. Add the optional \
+                "Warning: all agents share the state of {servers}, and a pending call can be executed in another session. Add the optional \
                  inputs position, session and replica to the process {process}, or mark these servers as stateless in --mcp-config."
             );
         }

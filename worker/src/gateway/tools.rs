@@ -82,7 +82,7 @@ impl Gateway {
             ));
         }
         if has_steps {
-            let description = "Makes the approved actions of your claimed step, which its extensions.tools.actions.make lists. \
+            let description = "Executes the approved actions of your claimed step, which its extensions.tools.actions.make lists. \
                 Call it until it says that they are done, and then submit.";
             all.push(own_tool(MAKE, description, json!({ CLAIM: claim_property() }), &[CLAIM]));
             let properties = json!({ CLAIM: claim_property(), "action": { "type": "integer", "description": "The number of the action." } });

@@ -45,9 +45,9 @@ impl Gateway {
     pub(super) async fn withdraw_call(&self, agent: &Agent, id: &str) -> CallToolResult {
         match self.answer_withdrawal(agent, id).await {
             Ok(answer) => answer,
-            Err(CallError::Unavailable(_)) => {
-                replies::error("The cluster has not confirmed it, so the call may still be made. Withdraw it again.")
-            }
+            Err(CallError::Unavailable(_)) => replies::error(
+                "The cluster has not confirmed it, so the call may still be executed. Withdraw it again.",
+            ),
             Err(error) => replies::error(replies::sentence(&error)),
         }
     }

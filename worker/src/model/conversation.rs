@@ -202,7 +202,7 @@ impl<'a> Conversation<'a> {
             CallReply::Made(_) | CallReply::Replayed(_) => *self.usage.tools.entry(tool.path()).or_default() += 1,
             CallReply::Recorded(_) => {
                 self.unsent_calls += 1;
-                children.progress.log(&format!("the call of {name} is a repeat, and gets the recorded result"));
+                children.progress.log(&format!("the call of {name} is a retry, and gets the recorded result"));
             }
             CallReply::Proposed(proposed) => {
                 self.unsent_calls += 1;

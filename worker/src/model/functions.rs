@@ -14,7 +14,7 @@ const RESULT_CHARS: usize = 50_000;
 const NAME_CHARS: usize = 58;
 /// The names of tools have two underscores in a row, or are longer.
 pub const WITHDRAW: &str = "withdraw_action";
-pub const ONLY_PROPOSES: &str = "In this step, a call of this tool that may change something is only proposed. A later step makes it, with \
+pub const ONLY_PROPOSES: &str = "In this step, a call of this tool that may change something is only proposed. A later step executes it, with \
     exactly these arguments.";
 
 #[derive(Default)]
@@ -96,9 +96,11 @@ pub fn message(called: CallReply, may_write: bool) -> String {
 
 fn proposal_text(Proposed { action, is_done }: Proposed) -> String {
     let state = if is_done {
-        format!("This call is action {action}. The run has made it already, and does not make it again.")
+        format!("This call is action {action}. The run has executed it already, and does not execute it again.")
     } else {
-        format!("This call is now proposed as action {action}. A later step makes it, so do not say that it is done.")
+        format!(
+            "This call is now proposed as action {action}. A later step executes it, so do not say that it is done."
+        )
     };
     format!(
         "Nothing was sent. {state}\nTo use a field of its result in a later proposal, such as its id, write \

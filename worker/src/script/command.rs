@@ -16,12 +16,12 @@ use crate::{child, exact};
 
 const LOST: &str = "the worker does not answer; the claim may be lost";
 
-/// In a script of a worker: propose or make a call of a tool, as the bindings allow
+/// In a script of a worker: propose or execute a call of a tool, as the bindings allow
 ///
 /// If the step proposes this tool, nothing is sent, and the command prints the action, such as {"action":1,"done":false}. Otherwise it
 /// records the call, and runs the program with the arguments on its standard input, and with the variables QUORATE_TOOL,
 /// QUORATE_IDEMPOTENCY_KEY and QUORATE_RECEIPT. Its exit status 0 means done, and 111 that it has sent nothing, so the step waits. 75,
-/// 124 or a signal means unknown, and any other status means failed. If an earlier try has made the call, the script gets its recorded
+/// 124 or a signal means unknown, and any other status means failed. If an earlier attempt has executed the call, the script gets its recorded
 /// output and status. If the call is refused, the program does not run, and the exit status is 77. Without a program, the worker
 /// calls the tool of its --mcp-config.
 ///
@@ -37,7 +37,7 @@ pub struct CallArgs {
     /// The arguments, as a JSON object
     #[arg(value_name = "JSON")]
     arguments: String,
-    /// The program that makes the call
+    /// The program that executes the call
     #[arg(last = true, value_name = "PROGRAM")]
     command: Vec<OsString>,
 }

@@ -84,7 +84,7 @@ impl<'a> Listener<'a> {
     async fn make(&mut self, has_program: bool, lines: &mut Lines) -> Result<Ending, Failure> {
         let Self { caller, children, .. } = *self;
         if caller.is_live() && !caller.rules.make_actions() {
-            return Ok(refused("This step makes no actions. The bindings name such a step in made_in.".to_owned()));
+            return Ok(refused("This step executes no actions. The bindings name such a step in made_in.".to_owned()));
         }
         if !has_program && let Some(tool) = making::missing_tool(&mut self.connections, caller, children).await? {
             return Ok(lacks(&tool));

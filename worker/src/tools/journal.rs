@@ -105,11 +105,11 @@ impl Recorded {
 
     pub fn explanation(&self) -> &'static str {
         if self.by_person {
-            "This call was not made again: a person has confirmed that it happened. The result is that person's reference."
+            "This call was not executed again: a person has confirmed that it happened. The result is that person's reference."
         } else if self.result.outcome == Outcome::Done {
-            "This call was not made again: it has succeeded before, and this is its recorded result."
+            "This call was not executed again: it has succeeded before, and this is its recorded result."
         } else {
-            "This call was not made again: it has failed before, and may have had an effect. Only a person can allow a repeat."
+            "This call was not executed again: it has failed before, and may have had an effect. Only a person can allow a retry."
         }
     }
 }

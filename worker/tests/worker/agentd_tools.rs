@@ -198,7 +198,7 @@ async fn no_retry_has_a_second_effect() {
     // agentd gives up on a slow call, and sends it again. This needs no bindings.
     let run = start(&fixture, &[impatient(&retried), finish("{{steps.s1.output.payment}}")], "").await;
     fixture.write("fault", r#"{"once": true, "delay_s": 2}"#);
-    assert_contains(&fixture.once(&options).await.unwrap(), "is a repeat");
+    assert_contains(&fixture.once(&options).await.unwrap(), "is a retry");
     assert_eq!(ledger(&fixture)[0]["payment"], text(&fixture, &run).await);
     assert_eq!(reached(&fixture), "refund");
 
@@ -221,7 +221,7 @@ async fn no_retry_has_a_second_effect() {
     // The result is refused, and the next try has another free argument.
     let no_output = json!({ "kind": "finish", "output": { "summary": "Paid." } });
     let run = start(&fixture, &[call("refund", "try {{inputs.try}}", 48), no_output], RULES).await;
-    assert_contains(&fixture.once(&options).await.unwrap(), "try 1 failed");
+    assert_contains(&fixture.once(&options).await.unwrap(), "attempt 1 failed");
     fixture.escalated(&run).await;
     assert_eq!(reached(&fixture), "refund");
 

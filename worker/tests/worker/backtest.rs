@@ -410,6 +410,6 @@ async fn proposed_actions_are_compared_and_a_making_step_is_refused() {
     let making = backtest(&fixture, "payout --step pay --cases cases -- ./script").await;
     assert_contains(
         &making.errors,
-        "only makes the actions that were proposed, so there is nothing to compare; test --step work",
+        "only executes the actions that were proposed, so there is nothing to compare; test --step work",
     );
 }

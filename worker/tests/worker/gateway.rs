@@ -50,7 +50,7 @@ async fn the_rules_of_a_step_apply_and_no_credential_crosses_the_gateway() {
         format!(r#"{{"name":"{PAY}","arguments":{{"order":"A-17","amount":48.10,"quorate_claim":"{claim}"}}}}"#);
     assert_eq!(agent.request("tools/call", &exact).await.ok(), "payment 1");
     let at_other_replica = site.start("").await;
-    assert_contains(&at_other_replica.request("tools/call", &exact).await.ok(), "not made again");
+    assert_contains(&at_other_replica.request("tools/call", &exact).await.ok(), "not executed again");
     agent.call(PAY, payment(&claim, 4800)).await.error();
     assert_eq!(site.shop.payments(), [r#""order":"A-17","amount":48.10"#]);
 
@@ -77,7 +77,10 @@ async fn actions_are_proposed_and_made_as_approved() {
         assert_contains(&agent.call(PAY, payment(&claim, amount)).await.ok(), "Nothing was sent.");
     }
     agent.call("withdraw_action", json!({ "quorate_claim": claim, "action": 2 })).await.ok();
-    assert_contains(&agent.call("make_actions", json!({ "quorate_claim": claim })).await.error(), "makes no actions");
+    assert_contains(
+        &agent.call("make_actions", json!({ "quorate_claim": claim })).await.error(),
+        "executes no actions",
+    );
     submit(&agent, &claim).await.ok();
     site.fixture.approve_actions(&run).await;
 
@@ -199,7 +202,7 @@ async fn only_agents_with_valid_tokens_get_anything() {
 
     site.fixture.cluster.nodes[0].process.kill().await.unwrap();
     for tool in [FIND, PAY] {
-        assert_contains(&agent.call(tool, json!({})).await.error(), "The call was not made.");
+        assert_contains(&agent.call(tool, json!({})).await.error(), "The call was not executed.");
     }
     assert!(site.shop.requests.lock().unwrap().is_empty());
 }

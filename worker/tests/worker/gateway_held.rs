@@ -93,7 +93,7 @@ async fn the_agent_learns_why_a_call_was_not_made() {
     site.fixture.cancel(&cancelled).await;
     assert_eq!(agent.result_of(&cancelled).await.state(), "not_made");
     assert_eq!(agent.call(PAY, payment(2)).await.state(), "not_made");
-    assert_contains(&agent.call("wait_for_call", json!({ "id": "r_none" })).await.error(), "no held call");
+    assert_contains(&agent.call("wait_for_call", json!({ "id": "r_none" })).await.error(), "no pending call");
     assert!(site.shop.payments().is_empty());
 
     // Each read gets a new answer.

@@ -151,7 +151,7 @@ async fn two_gateways_share_a_login_until_it_is_revoked() {
     *grant.lock().unwrap() = Grant { issued: 2, ..Grant::default() };
     site.fixture.approve_actions(held.id()).await;
     wait_for_answer(&one, COMMAND).await;
-    assert_contains(&other.ask(FIND, json!({})).await.error(), "not made");
+    assert_contains(&other.ask(FIND, json!({})).await.error(), "not executed");
     assert!(site.shop.payments().is_empty());
 
     log_in(&site, &grant, "code=c").await.unwrap();

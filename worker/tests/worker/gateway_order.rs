@@ -86,7 +86,7 @@ async fn a_call_is_a_repeat_only_if_nothing_has_come_between() {
     pay(481).await.ok();
     let unclear = pay(480).await;
     assert_eq!(unclear.id(), open.id());
-    assert_contains(&unclear.error(), "Nothing new was held");
+    assert_contains(&unclear.error(), "No new call is pending");
     assert_ne!(agent.ask(PAY, json!({ "amount": 480, "quorate_again": open.id() })).await.id(), open.id());
     assert_eq!(site.shop.payments().len(), 1);
 }

@@ -125,7 +125,7 @@ async fn a_claim_is_told_of_its_calls_at_another_replica() {
     assert_contains(&call(&second, "desk__run", "clear").await.error(), "You have a new session");
     call(&second, "desk__select", "sandbox").await.ok();
     call(&second, "desk__run", "clear").await.ok();
-    assert_contains(&call(&first, "desk__run", "clear").await.ok(), "not made again");
+    assert_contains(&call(&first, "desk__run", "clear").await.ok(), "not executed again");
     call(&second, "desk__run", "fill").await.ok();
 
     call(&first, "desk__select", "other").await.ok();

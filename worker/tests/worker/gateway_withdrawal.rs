@@ -82,7 +82,7 @@ async fn only_its_own_agent_reads_and_withdraws_a_call() {
     let agent = site.start(HOLD).await;
     let stranger = Agent { url: agent.url.clone(), ..site.direct("stranger") };
     let call = agent.ask(PAY, json!({})).await;
-    assert_contains(&stranger.ask("wait_for_call", json!({ "id": call.id() })).await.error(), "no held call");
+    assert_contains(&stranger.ask("wait_for_call", json!({ "id": call.id() })).await.error(), "no pending call");
     assert_eq!(stranger.call("list_runs", json!({})).await.data()["items"], json!([]));
 
     let bindings = site.fixture.read("agent-calls/bindings.yaml");

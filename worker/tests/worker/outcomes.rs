@@ -60,7 +60,7 @@ async fn the_outcome_follows_the_evidence_and_nothing_is_sent_twice() {
         } else if expected == "unknown" {
             assert_contains(&fixture.escalated(&run).await, "shop/refund is unknown");
         } else {
-            assert_contains(requests[2].last_text(), "This call was not made again");
+            assert_contains(requests[2].last_text(), "This call was not executed again");
             assert_contains(requests[2].last_text(), requests[1].last_text());
             assert!(!requests[2].text.contains("canary"));
         }

@@ -100,7 +100,7 @@ async fn a_model_pays_only_what_was_approved_and_people_see_its_attempts() {
     let turns = [refund("A", 4800, "XX"), refund("A", 48, ACCOUNT), refund("A", 48, ACCOUNT), paid()];
     let requests = converse(&fixture, CONFIG, &turns).await;
     assert_contains(requests[1].last_text(), "amount must be 48, as approved");
-    assert_contains(requests[3].last_text(), "This call was not made again");
+    assert_contains(requests[3].last_text(), "This call was not executed again");
     let [payment] = &ledger(&fixture)[..] else { panic!("{:?}", ledger(&fixture)) };
     let meta = &payment["meta"];
     assert_eq!([&meta["quorate/run"], &meta["quorate/step"], &meta["quorate/mode"]], [&run, "pay", "live"]);

@@ -242,7 +242,7 @@ impl Reconciler<'_> {
                 open(Subject::LaterCalls, Kind::NotCompared, "the call may be booked after the statement's end")
             }
             (Outcome::Done, ExpectedBooking::Here) if payment.call.details.is_by_hand => {
-                let remark = "it was made by hand; if it was recorded late, raise --booking-days";
+                let remark = "it was executed by hand; if it was recorded late, raise --booking-days";
                 Some(Finding::of_payment(Kind::Missing, payment, remark))
             }
             (Outcome::Done, ExpectedBooking::Here) => Some(Finding::of_payment(Kind::Missing, payment, "")),
@@ -311,7 +311,7 @@ impl Reconciler<'_> {
                 finding(Kind::NeverAllowed, "or a restore has lost its call; see quorate cluster undone")
             }
             _ if days(line.date, log_end) < booking_days => {
-                finding(Kind::NeverAllowed, "or it was made by hand, and recorded after the log's end")
+                finding(Kind::NeverAllowed, "or it was executed by hand, and recorded after the log's end")
             }
             Some(_) | None => finding(Kind::NeverAllowed, ""),
         }

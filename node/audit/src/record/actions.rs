@@ -138,9 +138,9 @@ impl Actions {
     pub(super) fn add_made_by_hand(&mut self, call: &CallEvent) -> Result<(), String> {
         let own = call.action.unwrap_or(0);
         let action =
-            self.all.get_mut(&own).ok_or("the record lacks the proposal of an action that was made by hand")?;
+            self.all.get_mut(&own).ok_or("the record lacks the proposal of an action that was executed by hand")?;
         if action.is_finished() {
-            return Err(format!("action {own} is made by hand, although it was made or skipped before"));
+            return Err(format!("action {own} is executed by hand, although it was executed or skipped before"));
         }
         action.is_begun = true;
         action.results.push(call.result.clone().unwrap_or_default());
@@ -213,7 +213,7 @@ impl Actions {
             return broken("but another call was proposed");
         }
         if action.is_finished() || is_repeat {
-            return broken("which was made or skipped before");
+            return broken("which was executed or skipped before");
         }
         if let Some(earlier) = queue[..position].iter().find(|earlier| !self.all[*earlier].is_finished()) {
             return broken(&format!("before action {earlier} is done"));

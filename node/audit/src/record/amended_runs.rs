@@ -79,19 +79,19 @@ impl Run {
         // Another step can have proposed the same call again.
         let has_one_proposer = rule.bound.proposed_in.texts().nth(1).is_none();
         if self.dropped.contains(&action) && has_one_proposer {
-            return Err(format!("action {action} is made, although it was left out or replaced"));
+            return Err(format!("action {action} is executed, although it was left out or replaced"));
         }
         // The log has only the start of each result, so a reference can stand for any value.
         let is_reference = |proposed: &Value, _: &Value| Reference::of(proposed).map(|_| true);
         if let Some((expected, given)) = self.corrected.get(&action).zip(entry.arguments.json())
             && !is_same(&masked_like(&entry.secrets.get().unwrap_or_default(), expected), given, &is_reference)
         {
-            return Err(format!("action {action} is made with other arguments than its correction gives"));
+            return Err(format!("action {action} is executed with other arguments than its correction gives"));
         }
         for approval in &rule.approvals_given() {
             let is_older = self.approvals.get(&action).is_some_and(|given| !given.contains(approval));
             if is_older || self.voided.contains(approval) {
-                return Err(format!("action {action} is made with the approval {approval}, which is void"));
+                return Err(format!("action {action} is executed with the approval {approval}, which is void"));
             }
         }
         Ok(())

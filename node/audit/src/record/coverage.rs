@@ -91,7 +91,7 @@ impl Rule {
             Self::HashedArgument => "A hashed argument had the hash of the value that the run has.",
             Self::ArgumentNames => "A call had no argument besides those of its rule.",
             Self::CallCount => "A call kept the number of calls that its rule allows.",
-            Self::Proposal => "An action equalled its proposal, and was made in order and once.",
+            Self::Proposal => "An action equalled its proposal, and was executed in order and once.",
             Self::Require => "An action met a condition of `require`.",
             Self::Amendment => "A person left out actions, or corrected only an argument that the rule names.",
             Self::Shown => "An approval had shown the action.",
@@ -103,16 +103,16 @@ impl Rule {
 impl Gap {
     pub fn text(self) -> &'static str {
         match self {
-            Self::NoRule => "A call had no rule, so the agent was free to make it",
+            Self::NoRule => "A call had no rule, so the agent was free to execute it",
             Self::FreeArguments => "A call had arguments that the agent was free to choose",
             Self::NoFourEyes => "An approval had no four-eyes rule, so the requester could give it",
             Self::Secret => "A secret is masked, so only the server has checked it, and the results that repeat it",
             Self::Limits => "An action had limits across runs, which one record cannot show",
-            Self::Allowed => "A person allowed a call that a limit or an announcement had stopped",
+            Self::Allowed => "A person allowed a call that a limit or an intent record had stopped",
             Self::Announced => {
-                "Another cluster announced a call, so only its lost record could show that the rules held"
+                "Another cluster wrote an intent record for a call, so only its lost record of the run could show that the rules held"
             }
-            Self::MadeByHand => "A person made an action by hand, so no rule has checked its arguments",
+            Self::MadeByHand => "A person executed an action by hand, so no rule has checked its arguments",
         }
     }
 }

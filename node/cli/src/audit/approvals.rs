@@ -7,7 +7,7 @@ use crate::output::terminal::complete_table;
 
 pub(super) fn print(approvals: &Approvals) {
     if approvals.tools.is_empty() {
-        println!("The log has no call that was made.");
+        println!("The log has no call that was executed.");
     } else {
         print_tables(approvals);
         print_broken_rules(approvals);
@@ -17,7 +17,7 @@ pub(super) fn print(approvals: &Approvals) {
     let Approvals { not_made, refused, of_test_runs, .. } = approvals;
     if not_made + refused + of_test_runs > 0 {
         println!(
-            "Not counted: {} not made, {refused} refused, {of_test_runs} of test runs.",
+            "Not counted: {} not executed, {refused} refused, {of_test_runs} of test runs.",
             quantity(*not_made, "call")
         );
     }
@@ -47,7 +47,7 @@ fn print_made_by_hand(all: &[MadeByHand]) {
     if all.is_empty() {
         return;
     }
-    println!("\nMade by hand, outside of all limits: {}", quantity(all.len() as u64, "case"));
+    println!("\nExecuted by hand, outside of all limits: {}", quantity(all.len() as u64, "case"));
     let row = |found: &MadeByHand| {
         let call = found.call.map(|call| format!(" {call}")).unwrap_or_default();
         let limits: Vec<_> = found.stopped_by.iter().map(|name| format!("limit {name}")).collect();

@@ -33,18 +33,18 @@ const KINDS: [Kind; 5] = [Kind::SkipRepeats, Kind::Release, Kind::SettleCalls, K
 #[command(verbatim_doc_comment)]
 #[expect(clippy::struct_excessive_bools, reason = "each is an option")]
 pub struct FinishRestore {
-    /// Skip all messages and times of schedules that the release would repeat
+    /// Skip all messages and times of schedules that would be duplicated when maintenance mode ends
     #[arg(long)]
     skip_repeats: bool,
-    /// Release the cluster
+    /// End maintenance mode
     #[arg(long)]
     release: bool,
     #[command(flatten)]
     consent: undone::Consent,
-    /// Compare this statement of the bank with the log, and settle the calls that it has booked: CSV, CAMT.053 or MT940. A difference stops the command. Can be repeated
+    /// Reconcile the log with this bank statement, and record that the calls in it happened: CSV, CAMT.053 or MT940. A difference stops the command. Can be repeated
     #[arg(long = "statement", value_name = "FILE")]
     statements: Vec<PathBuf>,
-    /// Accept the counters of limits, in each process whose calls are settled
+    /// Accept the counters of limits, in each process whose calls are reconciled
     #[arg(long)]
     confirm_limits: bool,
     /// Confirm the waiting runs, in each process whose limits are confirmed. The note says what you have checked
@@ -138,7 +138,7 @@ impl Guide<'_> {
             }
             // The release cannot be taken back, and would send what the caller wants to skip.
             let cannot_skip = kind == Kind::SkipRepeats && of_kind().any(|task| task.obstacle.is_some());
-            ensure!(self.asks || !cannot_skip, "cannot skip the repeats, so nothing was changed");
+            ensure!(self.asks || !cannot_skip, "cannot skip the duplicates, so nothing was changed");
             if !ready.is_empty() {
                 let done = self.do_tasks(&ready).await;
                 *list = checklist(&self.client).await?;
@@ -178,7 +178,7 @@ impl Guide<'_> {
         if self.agrees("Skip all of them?") {
             return undone::skip(&self.client, Vec::new()).await;
         }
-        println!("To skip only some, before the release: {}", suggest("cluster skip ITEM"));
+        println!("To skip only some, before maintenance mode ends: {}", suggest("cluster skip ITEM"));
         Ok(())
     }
 

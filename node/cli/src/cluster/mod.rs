@@ -54,20 +54,20 @@ pub enum ClusterCommand {
     Wait(Wait),
     #[command(after_help = who(Operations::restore_checklist))]
     FinishRestore(FinishRestore),
-    /// Show what the last restore or recovery has undone, and what its release would repeat
+    /// Show what the last restore or recovery has undone, and what would be duplicated when maintenance mode ends
     #[command(after_help = who(Operations::restore_status))]
     Undone,
-    /// Before the release, keep messages and times of schedules from happening a second time
+    /// In maintenance mode, keep messages and times of schedules from happening a second time
     #[command(after_help = who(Operations::skip_repeats))]
     Skip {
         /// Numbers from the list of `quorate cluster undone`
         #[arg(value_name = "ITEM", required_unless_present = "all")]
         items: Vec<u32>,
-        /// Skip all that the release would repeat
+        /// Skip all that would be duplicated when maintenance mode ends
         #[arg(long, conflicts_with = "items")]
         all: bool,
     },
-    /// Put a restored or recovered cluster into service. It takes over its stores, unless the old cluster has run after the restore
+    /// End the maintenance mode of a restored or recovered cluster. It takes over its stores, unless the old cluster has run after the restore
     #[command(after_help = who(Operations::resume_deletion))]
     Release {
         /// Do not ask
@@ -76,7 +76,7 @@ pub enum ClusterCommand {
         #[command(flatten)]
         consent: undone::Consent,
     },
-    /// At a cluster that was replaced by mistake: undo the takeover, unless the restored cluster has made a call or has run for an hour
+    /// At a cluster that was replaced by mistake: undo the takeover, unless the restored cluster has executed a call or has run for an hour
     #[command(after_help = who(Operations::reclaim))]
     Reclaim {
         /// Do not ask

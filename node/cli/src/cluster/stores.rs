@@ -10,7 +10,7 @@ pub async fn waive(client: &Client, url: &str, yes: bool) -> anyhow::Result<()> 
     let request = |dry_run| serde_json::to_string(&WaiveRequest { url: url.to_owned(), dry_run });
     let planned: StoreWaiver = client.send(Method::POST, "/backup/waive", request(true)?).await?;
     let end = if planned.temporary {
-        "The waiver ends once the store works again."
+        "The override ends once the store works again."
     } else {
         "The cluster will not read that store again."
     };
@@ -29,10 +29,10 @@ pub async fn move_announcements(client: &Client, from: &str) -> anyhow::Result<(
         if total.next.is_none() {
             break;
         }
-        eprintln!("Announcements copied so far: {}.", total.copied);
+        eprintln!("Intent records copied so far: {}.", total.copied);
     }
     client.print(&total, |total| {
-        println!("Announcements copied: {}. The cluster no longer needs {}.", total.copied, line(from));
+        println!("Intent records copied: {}. The cluster no longer needs {}.", total.copied, line(from));
         println!("Its backups were not copied. Keep it as long as you may want to restore a time before the move.");
     })
 }
@@ -42,7 +42,7 @@ pub(crate) async fn reclaim(client: &Client, yes: bool) -> anyhow::Result<()> {
     let planned: Reclaimed = client.send(Method::POST, "/cluster/reclaim", request(true)?).await?;
     eprintln!(
         "Cluster {} has taken over the stores, and has reported no call. It will count as replaced, and its runs and decisions since \
-         its restore are lost. This cluster repeats the messages and the times of schedules that it has handled meanwhile.\n",
+         its restore are lost. This cluster duplicates the messages and the times of schedules that it has handled meanwhile.\n",
         line(&planned.from)
     );
     confirm("Take the stores back?", yes)?;

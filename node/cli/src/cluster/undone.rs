@@ -22,7 +22,7 @@ const HEADINGS: [(UndoneKind, &str); 7] = [
     (UndoneKind::Protection, "Protections that were applied again"),
     (UndoneKind::LostRun, "Lost runs"),
     (UndoneKind::Decision, "Lost decisions"),
-    (UndoneKind::ToolCall, "Tool calls that were made"),
+    (UndoneKind::ToolCall, "Tool calls that were executed"),
     (UndoneKind::Step, "Steps that go to a person"),
     (UndoneKind::Message, "Messages that were sent"),
     (UndoneKind::Schedule, "Schedules that would fire again"),
@@ -31,8 +31,8 @@ const HEADINGS: [(UndoneKind, &str); 7] = [
 /// What an operator states for the release.
 #[derive(Args)]
 pub struct Consent {
-    /// Release it although the old cluster has run after the restore, or a store of its history is gone. Those writes are lost, and
-    /// calls can be made twice
+    /// End maintenance mode although the old cluster has run after the restore, or a store of its history is gone. Those writes are lost, and
+    /// calls can be executed twice
     #[arg(long)]
     accept_data_loss: bool,
     /// State that the cluster with this id is lost or stopped. Needed if its address gives no clear answer
@@ -58,11 +58,7 @@ pub async fn skip(client: &Client, mut numbers: Vec<u32>) -> anyhow::Result<()> 
         status = client.send(Method::POST, "/restore/skip", request).await?;
     }
     client.print(&status, |status| {
-        println!(
-            "Items skipped: {}. Items that the release still repeats: {}.",
-            numbers.len(),
-            repeats(status).count()
-        );
+        println!("Items skipped: {}. Items that will still be duplicated: {}.", numbers.len(), repeats(status).count());
     })
 }
 
@@ -79,11 +75,11 @@ pub async fn release(client: &Client, yes: bool, consent: &Consent) -> anyhow::R
     }
     if consent.accept_data_loss {
         eprintln!(
-            "With --accept-data-loss, a silent cluster counts as stopped. The release also waives each store that was emptied, and \
+            "With --accept-data-loss, a silent cluster counts as stopped. Ending maintenance mode also overrides each store that was emptied, and \
              each earlier one that is gone. {WAIVER_RISK}\n"
         );
     }
-    confirm("Release the cluster?", yes)?;
+    confirm("End maintenance mode?", yes)?;
     eprintln!("Releasing the cluster. Taking over its stores can take up to a minute.");
     let print = |deletion: &DeletionStatus| {
         println!("The cluster is released. {}", deletion.paused.as_deref().map(line).unwrap_or_default());
@@ -102,9 +98,11 @@ fn repeats(status: &RestoreStatus) -> impl Iterator<Item = &UndoneEntry> {
 
 fn consequences(status: &RestoreStatus) -> String {
     let mut lines =
-        vec![format!("Messages and times of schedules that the release repeats: {}.", repeats(status).count())];
+        vec![format!("Messages and times of schedules that will be duplicated: {}.", repeats(status).count())];
     for (setting, url) in &status.stores {
-        lines.push(format!("The release takes over {url} ({setting}), unless another cluster still writes there."));
+        lines.push(format!(
+            "Ending maintenance mode takes over {url} ({setting}), unless another cluster still writes there."
+        ));
     }
     lines.join("\n")
 }
@@ -142,7 +140,7 @@ pub(crate) fn undone_text(status: &RestoreStatus) -> String {
 fn hold_text(status: &RestoreStatus) -> String {
     let mut lines = Vec::new();
     if status.held {
-        lines.push(format!("\nThe cluster is held. {}", consequences(status)));
+        lines.push(format!("\nThe cluster is in maintenance mode. {}", consequences(status)));
         lines.extend(
             repeats(status)
                 .next()
@@ -184,7 +182,7 @@ pub fn print_summary(list: &UndoneList) {
     let unknown = unknown_writes(list.feature_level);
     let waits = if unknown.is_some() { " and deletion" } else { ", deletion and steps with writing tools" };
     println!(
-        "The cluster starts held: schedules, messages{waits} wait. Start the node, and then run: quorate cluster finish-restore"
+        "The cluster starts in maintenance mode: schedules, messages{waits} wait. Start the node, and then run: quorate cluster finish-restore"
     );
     if let Some(warning) = unknown.or(unknown_announcements(list.feature_level)) {
         println!("{warning}");

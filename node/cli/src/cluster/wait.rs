@@ -14,13 +14,13 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// Time limit of a request. A node answers within a few seconds, even if others do not.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Wait until the cluster has settled, or until nodes can be stopped. Exits with status 0 only then
+/// Wait until the cluster is stable, or until nodes can be stopped. Exits with status 0 only then
 ///
-/// Settled means that all nodes are ready or drained, removed nodes have left, all groups have all their replicas, and the stores of the
+/// Stable means that all nodes are ready or drained, removed nodes have left, all groups have all their replicas, and the stores of the
 /// backup work. The command prints what it waits for, and goes on while the server does not answer.
 #[derive(Args)]
 pub struct Wait {
-    /// Wait until the cluster has settled with exactly this number of nodes. Use it after you have started new ones
+    /// Wait until the cluster is stable with exactly this number of nodes. Use it after you have started new ones
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..))]
     nodes: Option<u16>,
     /// Wait until you can stop these nodes together, and even empty their data folders. Separate their numbers with commas
@@ -104,7 +104,7 @@ impl Wait {
 
     fn success_text(&self) -> String {
         match self.stopped().as_slice() {
-            [] => "The cluster has settled.".to_owned(),
+            [] => "The cluster is stable.".to_owned(),
             [node] => format!("You can stop node {node}."),
             nodes => format!("You can stop the nodes {}.", nodes.join(", ")),
         }

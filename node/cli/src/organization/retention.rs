@@ -34,8 +34,8 @@ enum RetentionCommand {
         #[arg(long, value_name = "TEXT")]
         reason: String,
     },
-    /// Show the preview, and then end the pause of deletion. This confirms that the time of the server is right, and releases a
-    /// cluster that is held after a restore
+    /// Show the preview, and then end the pause of deletion. This confirms that the time of the server is right. After a restore,
+    /// it also ends maintenance mode
     #[command(after_help = who(Operations::resume_deletion))]
     Resume {
         /// Do not ask

@@ -32,7 +32,7 @@ pub(super) struct Figures {
     /// Print CSV, one value in each line
     #[arg(long, conflicts_with = "runs")]
     csv: bool,
-    /// List the runs behind a figure, such as outcome:paid, now:STEP, rejected:STEP or disagreed:STEP
+    /// List the runs behind a number, such as outcome:paid, now:STEP, rejected:STEP or disagreed:STEP
     #[arg(long, value_name = "FIGURE")]
     runs: Option<String>,
     /// Continue the list of runs
@@ -65,7 +65,7 @@ impl Figures {
         }
         ensure!(
             figures.complete,
-            "the figures are incomplete; try again in a moment. {}",
+            "the analytics are incomplete; try again in a moment. {}",
             warnings(&figures).join(" ")
         );
         Ok(())

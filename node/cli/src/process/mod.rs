@@ -125,7 +125,7 @@ enum ProcessCommand {
     },
     /// Show the outcomes, times and rates of runs, and how advisory checks agree with people
     ///
-    /// Prints incomplete figures, too, but then exits with status 1.
+    /// Prints incomplete analytics, too, but then exits with status 1.
     #[command(after_help = who(Operations::figures))]
     Figures(self::figures::Figures),
     #[command(after_help = format!("{} With --confirm: {}", who(Operations::action_limits), who(Operations::confirm_limits)))]

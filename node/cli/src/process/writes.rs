@@ -55,7 +55,7 @@ struct Scope {
     /// The writes of this tool, or with 'SERVER/*' of all tools of a server
     #[arg(long, value_name = "SERVER/TOOL", help_heading = "Scope")]
     tool: Option<String>,
-    /// The writes that this agent or gateway makes, has proposed, or has started a run for, such as key:invoice-worker
+    /// The writes that this agent or gateway executes, has proposed, or has started a run for, such as key:invoice-worker
     #[arg(long, value_name = "ID", help_heading = "Scope")]
     agent: Option<String>,
     /// All writes of your organization

@@ -56,8 +56,9 @@ impl FreeCall {
         let run = run_id(&run)?;
         confirm(&format!("Free call {call} of step {step}? If it took effect, that effect can happen twice."), yes)?;
         let request = serde_json::to_string(&FreeCallRequest { step, call, reason })?;
-        let print =
-            |freed: &FreedCall| println!("Call {} no longer counts. Step {} can make another.", freed.call, freed.step);
+        let print = |freed: &FreedCall| {
+            println!("Call {} no longer counts. Step {} can execute another.", freed.call, freed.step)
+        };
         client.run(Method::POST, &format!("/runs/{run}/free-call"), request, print).await
     }
 }
@@ -123,7 +124,7 @@ fn print_groups(found: &EscalationGroups) {
             for group in found.groups.iter().filter(|group| group.needs_own_decision) {
                 println!("The steps of {} can cause a call, so each needs a decision of its own.", group.id);
             }
-            println!("\nTo give a group back to the agents: {}", suggest("runs return GROUP --note TEXT"));
+            println!("\nTo return a group to the agents: {}", suggest("runs return GROUP --note TEXT"));
         }
     }
     if found.has_more {
@@ -161,7 +162,7 @@ impl Return {
         let mut cause = format!("{} of {}: “{}”", line(&group.step), line(&group.process), line(&group.note));
         if !group.tool_calls.is_empty() {
             cause = format!(
-                "{cause}\nThey have called {}. Calls of tools without a rule are made again. A return settles no unknown call: {}",
+                "{cause}\nThey have called {}. Calls of tools without a rule are executed again. A return reconciles no unknown call: {}",
                 line(&group.called()),
                 suggest("runs calls")
             );
@@ -203,7 +204,7 @@ impl Return {
             let show = suggest(format!("runs show {}", failed.run));
             bail!("some steps must be decided one by one; to see the first question and who decides it: {show}");
         }
-        ensure!(is_complete, "some steps may still be escalated; repeat the command");
+        ensure!(is_complete, "some steps may still be escalated; retry the command");
         if listed.has_more && limit.is_none() {
             eprintln!(
                 "The list of escalations was cut, so the group may have more steps. To see them: {}",

@@ -241,7 +241,7 @@ impl CancelVersion {
         })?;
         // A run that has ended meanwhile is not open either.
         let is_complete = found.next.is_none() && failed.iter().all(|(_, error)| error.issues == ["run_ended"]);
-        ensure!(is_complete, "some runs may still be open; repeat the command");
+        ensure!(is_complete, "some runs may still be open; retry the command");
         Ok(())
     }
 }

@@ -110,7 +110,10 @@ fn print_table(found: &RestoredRuns) {
         println!("A step with CHECK goes to a person even after a confirmation.");
     }
     if found.items.iter().any(|item| item.unknown_calls > 0) {
-        println!("A call of unknown outcome may have been made. No confirmation repeats it: {}", suggest("runs calls"));
+        println!(
+            "A call of unknown outcome may have been executed. No confirmation retries it: {}",
+            suggest("runs calls")
+        );
     }
     println!("Cancel the runs that must not go on. Confirm the others: {}", suggest("runs confirm RUN --note TEXT"));
 }
@@ -134,7 +137,10 @@ impl Confirm {
                 print_actions(client, run).await;
             }
             let count = quantity(runs.len() as u64, "run");
-            confirm(&format!("Confirm {count}? Agents then make their calls, even if a cancellation was lost."), yes)?;
+            confirm(
+                &format!("Confirm {count}? Agents then execute their calls, even if a cancellation was lost."),
+                yes,
+            )?;
         }
         send_confirmations(client, &runs, &note.unwrap_or_default(), dry_run).await
     }

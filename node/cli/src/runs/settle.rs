@@ -53,7 +53,7 @@ pub(crate) enum Settle {
         #[command(flatten)]
         options: SettleOptions,
     },
-    /// Settle several tool calls, for example after an outage
+    /// Reconcile several tool calls, for example after an outage
     #[command(name = "settle-calls", after_help = who(Operations::settle_call))]
     Several {
         /// A file with one line for each call: RUN STEP CALL ANSWER NOTE, as for `settle-call`
@@ -142,7 +142,7 @@ fn print_unsettled(found: &UnsettledCalls) {
         println!("{}\n", describe(call));
     }
     if found.next.is_some() {
-        println!("There are more. They show once these are settled.");
+        println!("There are more. They show once these are reconciled.");
     }
     println!("If a call happened: {}", suggest("runs settle-call RUN STEP CALL happened --note REFERENCE"));
     println!("If it did not: {}", suggest("runs settle-call RUN STEP CALL not-happened"));
@@ -153,7 +153,7 @@ fn print_unsettled(found: &UnsettledCalls) {
 
 fn print_run_calls(found: &RunCalls) {
     if found.calls.is_empty() {
-        println!("the run has made no call that may write");
+        println!("the run has executed no call that may write");
     }
     for call in &found.calls {
         println!("{}\n  After a later return or a rework: {}", describe(call), call.repeat_text());
@@ -173,7 +173,7 @@ pub(crate) async fn warn_of_repeats(connection: &Connection, run: &str, step: &s
         eprintln!("{}\n  If an agent asks for this call again: {}", describe(call), call.repeat_text());
         if call.unsettled {
             let command = format!("runs settle-call {run} {} {} ANSWER", call.step, call.call);
-            eprintln!("  Settle it first: {}", suggest(command));
+            eprintln!("  Reconcile it first: {}", suggest(command));
         }
     }
 }
@@ -199,8 +199,8 @@ async fn settle_one(client: &Client, answer: &Answer, options: &SettleOptions) -
     if !options.dry_run && !options.yes {
         let tried: SettledCall = client.send(Method::POST, &answer.path(), answer.body(true)?).await?;
         let question = match answer.request.answer {
-            CallAnswer::Happened => "Record that it happened? It is then not made again.",
-            CallAnswer::NotHappened => "Record that it did not happen? An open step then makes it again.",
+            CallAnswer::Happened => "Record that it happened? It is then not retried.",
+            CallAnswer::NotHappened => "Record that it did not happen? An open step then retries it.",
             CallAnswer::Again => "Allow a second effect?",
             CallAnswer::Skip => "Record that it did not happen, and skip it? The later actions then go on.",
         };
@@ -219,7 +219,7 @@ pub(crate) async fn settle_several(client: &Client, answers: &[Answer], options:
     let is_repeated = |answer: &&Answer| matches!(answer.request.answer, CallAnswer::NotHappened | CallAnswer::Again);
     let repeated = answers.iter().filter(is_repeated).count();
     let question =
-        format!("Settle {}? {repeated} of them can then be made again.", quantity(answers.len() as u64, "call"));
+        format!("Reconcile {}? {repeated} of them can then be retried.", quantity(answers.len() as u64, "call"));
     confirm(&question, options.yes || options.dry_run)?;
     let mut results = Results::default();
     let sent = send_all(client, answers, options.dry_run, &mut results).await;
@@ -229,7 +229,7 @@ pub(crate) async fn settle_several(client: &Client, answers: &[Answer], options:
             println!("{run} {} {call}: {}", line(step), line(&error.message));
         }
     })?;
-    sent.context("the other calls may not be settled; repeat the command")?;
+    sent.context("the other calls may not be reconciled; retry the command")?;
     // The same file can be sent again after an interruption.
     let refused = results.failed.iter().filter(|failed| failed.error.issues != ["already_settled"]).count();
     ensure!(refused == 0, "the server has refused {}", quantity(refused as u64, "answer"));

@@ -71,9 +71,9 @@ impl StoryText<'_> {
 
     fn omission(&self, story: &Story, advice: &str) -> String {
         if self.journal.changes.is_empty() {
-            return "\n\nThe server sent no journal, so tries without a result are not shown.".to_owned();
+            return "\n\nThe server sent no journal, so attempts without a result are not shown.".to_owned();
         }
-        if story.is_complete { String::new() } else { format!("\n\nEarlier tries are left out. {advice}") }
+        if story.is_complete { String::new() } else { format!("\n\nEarlier attempts are left out. {advice}") }
     }
 
     fn format(&self) -> FormatWithTitles<'_> {

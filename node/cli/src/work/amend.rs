@@ -25,7 +25,7 @@ const HINTS_MAX: usize = 5;
 
 #[derive(Args)]
 pub(super) struct AmendOptions {
-    /// With approved: actions that are not made, such as 2,4. Those that need their results are left out, too
+    /// With approved: actions that are not executed, such as 2,4. Those that need their results are left out, too
     #[arg(long, value_name = "NUMBERS", value_delimiter = ',')]
     leave_out: Vec<u32>,
     /// With corrected: the number of the action, if several can be corrected

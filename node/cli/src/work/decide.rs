@@ -85,13 +85,13 @@ enum Decision {
     /// Change an argument of an action. This approves nothing: you get a new work item
     #[value(alias = "correct")]
     Corrected,
-    /// Give the step back, to be done again
+    /// Return the step, to be done again
     #[value(alias = "return")]
     Returned,
     /// Go on without the action that has stopped the step
     #[value(alias = "skip")]
     Skipped,
-    /// You have made the action that has stopped the step yourself. It counts in its limits
+    /// You have executed the action that has stopped the step yourself. It counts in its limits
     #[value(alias = "made_by_hand")]
     MadeByHand,
     /// End the run as failed
@@ -172,12 +172,12 @@ impl Decide {
         }
         if let Some(asked) = item.escalation.as_ref().filter(|_| offer.has_stopped_call() && decision == releasing) {
             let lines: Vec<_> = asked.note.lines().map(line).collect();
-            eprintln!("Returning the step makes this call anyway:\n  {}\n", lines.join("\n  "));
+            eprintln!("Returning the step executes this call anyway:\n  {}\n", lines.join("\n  "));
         } else if offer.return_makes_calls() && decision == releasing {
-            eprintln!("Returning the step lets the agents make its open calls.\n");
+            eprintln!("Returning the step lets the agents execute its open calls.\n");
         }
         if offer.checks_again && decision == releasing {
-            eprintln!("Returning the step allows nothing. The call is made only if its limits have room now.\n");
+            eprintln!("Returning the step allows nothing. The call is executed only if its limits have room now.\n");
         }
         if matches!(decision, Decision::Returned | Decision::Rejected) {
             warn_of_repeats(connection, &view.run.id, &item.step_id).await;
@@ -234,7 +234,7 @@ impl Decide {
             let verb = if view.run.state == "ended" { "has" } else { "is" };
             println!("Sent. Run {} {verb} {}.", view.run.id, state_text(&view.run, &context));
             if is_first_of_two {
-                println!("The call is not made until a second person allows it, too. She has a new work item.");
+                println!("The call is not executed until a second person allows it, too. She has a new work item.");
             }
         })
     }

@@ -15,7 +15,7 @@ use crate::client::Client;
 use crate::output::named;
 use crate::output::terminal::{line, table};
 
-/// Name a deputy, who gets the open and new work of a person during an absence
+/// Name a delegate, who gets the open and new work of a person during an absence
 ///
 ///   quorate work deputy set --to sam@example.com --since 2027-08-02 --until 2027-08-16
 ///   quorate work deputy set --person kim@example.com --to sam@example.com
@@ -29,9 +29,9 @@ pub(super) struct Deputy {
 
 #[derive(Subcommand)]
 enum DeputyCommand {
-    /// List your deputy, or all as an operator
+    /// List your delegate, or all as an operator
     List,
-    /// Name a deputy. This replaces an earlier one
+    /// Name a delegate. This replaces an earlier one
     #[command(group(ArgGroup::new("target").required(true).args(["to", "to_group"])))]
     Set {
         /// The absent person (default: you). Only operators name others
@@ -50,7 +50,7 @@ enum DeputyCommand {
         #[arg(long, value_name = "TIME")]
         until: Option<String>,
     },
-    /// Remove a deputy. Work that the deputy has got stays there
+    /// Remove a delegate. Work that the delegate has got stays there
     Remove {
         /// The person who is back (default: you)
         #[arg(long, value_name = "ADDRESS")]
@@ -114,8 +114,8 @@ fn print_deputies(list: &DeputyList, zone: &TimeZone) {
         [named(&list.people, person), since, until, named(&list.people, absence.deputy.name())]
     });
     match rows.collect::<Vec<_>>().as_slice() {
-        [] => println!("no deputies"),
-        rows => println!("{}", table(["PERSON", "SINCE", "UNTIL", "DEPUTY"], rows)),
+        [] => println!("no delegates"),
+        rows => println!("{}", table(["PERSON", "SINCE", "UNTIL", "DELEGATE"], rows)),
     }
     for warning in &list.warnings {
         println!("warning: {}", line(warning));

@@ -25,7 +25,7 @@ pub(super) async fn list_agent_keys(
     post, path = "/admin/v1/agent-keys", tag = "agent-keys", request_body = CreateKeyRequest,
     responses(
         (status = 200, body = CreatedKey),
-        (status = 409, body = ErrorBody, description = "The request is repeated, or the organization has 1000 keys"),
+        (status = 409, body = ErrorBody, description = "The request is a retry, or the organization has 1000 keys"),
         (status = 422, body = ErrorBody),
     )
 )]

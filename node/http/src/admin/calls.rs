@@ -74,7 +74,7 @@ pub(super) async fn run_actions(
     responses(
         (status = 200, body = SettledCall),
         (status = 404, body = ErrorBody, description = "There is no such run, step or call"),
-        (status = 409, body = ErrorBody, description = "The call is running or settled, the answer contradicts its outcome, or an upgrade is not complete"),
+        (status = 409, body = ErrorBody, description = "The call is running or reconciled, the answer contradicts its outcome, or an upgrade is not complete"),
         (status = 422, body = ErrorBody),
     )
 )]

@@ -44,7 +44,7 @@ pub(super) async fn status(
     Json(admin.operations.cluster_status(&caller).await)
 }
 
-/// Checks whether the cluster has settled, or whether nodes can be stopped. It answers at once: repeat the request until the gate is
+/// Checks whether the cluster is stable, or whether nodes can be stopped. It answers at once: repeat the request until the gate is
 /// open. `GET /gatez` gives the same answer without a token, with status 503 while the gate is closed.
 #[utoipa::path(
     get, path = "/admin/v1/cluster/gate", tag = "cluster", params(GateQuery),

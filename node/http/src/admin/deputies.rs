@@ -11,7 +11,7 @@ use super::Admin;
 use super::error::AdminError;
 use super::extract::{Allowed, JsonChange};
 
-/// Lists the deputies. People who are not operators see their own.
+/// Lists the delegates. People who are not operators see their own.
 #[utoipa::path(get, path = "/admin/v1/deputies", tag = "work", responses((status = 200, body = DeputyList)))]
 pub(super) async fn list_deputies(
     State(admin): State<Arc<Admin>>,
@@ -20,12 +20,12 @@ pub(super) async fn list_deputies(
     Ok(Json(admin.operations.list_deputies(&caller).await?))
 }
 
-/// Names a deputy, who gets the open and new work items of a person during an absence. People who are not operators name their own.
+/// Names a delegate, who gets the open and new work items of a person during an absence. People who are not operators name their own.
 #[utoipa::path(
     put, path = "/admin/v1/deputies", tag = "work", request_body = SetDeputyRequest,
     responses(
         (status = 200, body = DeputyList),
-        (status = 409, body = ErrorBody, description = "Too many people have a deputy, or the cluster uses feature level 1"),
+        (status = 409, body = ErrorBody, description = "Too many people have a delegate, or the cluster uses feature level 1"),
         (status = 422, body = ErrorBody),
     )
 )]
@@ -37,7 +37,7 @@ pub(super) async fn set_deputy(
     Ok(Json(admin.operations.set_deputy(&caller, id, request).await?))
 }
 
-/// Removes the deputy of a person. Work that the deputy has got stays there. People who are not operators remove their own.
+/// Removes the delegate of a person. Work that the delegate has got stays there. People who are not operators remove their own.
 #[utoipa::path(
     post, path = "/admin/v1/deputies/remove", tag = "work", request_body = RemoveDeputyRequest,
     responses(

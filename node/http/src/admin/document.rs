@@ -16,7 +16,7 @@ const COMMON_RESPONSES: [(&str, &str, &str); 4] = [
     ("500", "The server cannot read its data; see the log of the node", "ErrorBody"),
     (
         "503",
-        "The server did not respond in time, or cannot verify tokens now (TokenErrorBody); repeat the same request",
+        "The server did not respond in time, or cannot verify tokens now (TokenErrorBody); retry the same request",
         "ErrorBody",
     ),
 ];
@@ -26,7 +26,7 @@ const RENAMED_SCHEMAS: [(&str, &str); 3] =
     [("Advance", "AdvanceClockRequest"), ("DoorBody", "TokenErrorBody"), ("Standing", "TestClock")];
 
 fn idempotency_key() -> Parameter {
-    let description = "A text that the client chooses for each change, such as a UUID. If it repeats a request with the same key, \
+    let description = "A text that the client chooses for each change, such as a UUID. If it retries a request with the same key, \
                        the change takes effect once. With another body, it is refused. The server remembers the last 1024 changes.";
     ParameterBuilder::new()
         .name(IDEMPOTENCY_KEY)

@@ -54,7 +54,7 @@ pub(super) async fn end_claim(
     Ok(Json(admin.operations.end_claim(&caller, id, &run, request).await?))
 }
 
-/// Lets a recorded tool call no longer count, so that its step can make another. Prefer `settle-call`, which also moves the step on.
+/// Lets a recorded tool call no longer count, so that its step can execute another. Prefer `settle-call`, which also moves the step on.
 #[utoipa::path(
     post, path = "/admin/v1/runs/{run}/free-call", tag = "runs", params(("run" = String, Path, description = "Id of the run")),
     request_body = FreeCallRequest,

@@ -32,7 +32,7 @@ pub(super) async fn show_figures(
     Ok(Json(admin.operations.figures(&caller, &process, &query).await?))
 }
 
-/// Exports the figures as CSV, one value in each line.
+/// Exports the analytics as CSV, one value in each line.
 #[utoipa::path(
     get, path = "/admin/v1/processes/{process}/figures/csv", tag = "processes", params(("process" = String, Path), FiguresQuery),
     responses(
@@ -52,7 +52,7 @@ pub(super) async fn export_figures(
     Ok(([(CONTENT_TYPE, "text/csv; charset=utf-8")], quorate_model::figures::csv(&figures)).into_response())
 }
 
-/// Lists the runs behind a figure.
+/// Lists the runs behind a number of the analytics.
 #[utoipa::path(
     get, path = "/admin/v1/processes/{process}/figures/runs", tag = "processes",
     params(("process" = String, Path), FigureRunsQuery),

@@ -11,7 +11,7 @@ use super::Admin;
 use super::error::AdminError;
 use super::extract::{Allowed, EmptyChange, JsonChange};
 
-/// Shows what the last restore or recovery has undone, and whether the cluster is still held. `POST /admin/v1/retention/resume`
+/// Shows what the last restore or recovery has undone, and whether the cluster is still in maintenance mode. `POST /admin/v1/retention/resume`
 /// releases it.
 #[utoipa::path(
     get, path = "/admin/v1/restore", tag = "cluster",
@@ -39,13 +39,13 @@ pub(super) async fn restore_checklist(
     Ok(Json(admin.operations.restore_checklist(&caller).await?))
 }
 
-/// Releases a held cluster although the old one has run after the restore, or the store that the restore has read is gone. The old
+/// Ends maintenance mode although the old one has run after the restore, or the store that the restore has read is gone. The old
 /// cluster's later writes are lost.
 #[utoipa::path(
     post, path = "/admin/v1/restore/take-over", tag = "cluster",
     responses(
         (status = 200, body = DeletionStatus),
-        (status = 409, body = ErrorBody, description = "The cluster is not held, the old one still answers, or a store fails"),
+        (status = 409, body = ErrorBody, description = "The cluster is not in maintenance mode, the old one still answers, or a store fails"),
     )
 )]
 pub(super) async fn take_over(
@@ -61,7 +61,7 @@ pub(super) async fn take_over(
     post, path = "/admin/v1/restore/skip", tag = "cluster", request_body = SkipRequest,
     responses(
         (status = 200, body = RestoreStatus),
-        (status = 409, body = ErrorBody, description = "The cluster is not held, or uses a feature level below 4"),
+        (status = 409, body = ErrorBody, description = "The cluster is not in maintenance mode, or uses a feature level below 4"),
         (status = 422, body = ErrorBody),
     )
 )]

@@ -53,7 +53,7 @@ pub(super) async fn pause(
 }
 
 /// Ends the pause of deletion in all organizations, and confirms that the time of this node is right. Look at the preview first. Also
-/// releases a cluster that is held after a restore, which takes over its stores.
+/// ends maintenance mode after a restore, and the cluster then takes over its stores.
 #[utoipa::path(
     post, path = "/admin/v1/retention/resume", tag = "runs", operation_id = "resume_deletion",
     responses(

@@ -66,7 +66,7 @@ pub(super) async fn remove_reader(
     Ok(Json(admin.operations.remove_reader(&caller, id, &run, request).await?))
 }
 
-/// Signs a person out of the pages in all browsers.
+/// Signs a person out of the web UI in all browsers.
 #[utoipa::path(
     post, path = "/admin/v1/sessions/end", tag = "work", request_body = EndSessionsRequest,
     responses(

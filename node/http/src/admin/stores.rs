@@ -14,7 +14,7 @@ use super::Admin;
 use super::error::AdminError;
 use super::extract::{Allowed, JsonChange};
 
-/// Lets the cluster go on without a store that fails or was emptied. Calls can then be made twice. The audit log has the decision.
+/// Lets the cluster go on without a store that fails or was emptied. Calls can then be executed twice. The audit log has the decision.
 #[utoipa::path(
     post, path = "/admin/v1/backup/waive", tag = "backup", request_body = WaiveRequest,
     responses(
@@ -32,7 +32,7 @@ pub(super) async fn waive_store(
     Ok(Json(admin.operations.waive_store(&caller, id, request).await?))
 }
 
-/// Copies announcements of calls from an earlier store to `backup.url`, for about five seconds. Repeat it until `next` is `null`.
+/// Copies intent records from an earlier store to `backup.url`, for about five seconds. Repeat it until `next` is `null`.
 #[utoipa::path(
     post, path = "/admin/v1/backup/move", tag = "backup", request_body = MoveRequest,
     responses(
@@ -68,12 +68,12 @@ pub(super) async fn reclaim(
     Ok(Json(admin.operations.reclaim(&caller, id, request).await?))
 }
 
-/// Releases a held cluster although the address of the old one gives no clear answer.
+/// Ends maintenance mode although the address of the old cluster gives no clear answer.
 #[utoipa::path(
     post, path = "/admin/v1/restore/release", tag = "cluster", request_body = ReleaseRequest,
     responses(
         (status = 200, body = DeletionStatus),
-        (status = 409, body = ErrorBody, description = "The cluster is not held, the old one has run, or a store fails"),
+        (status = 409, body = ErrorBody, description = "The cluster is not in maintenance mode, the old one has run, or a store fails"),
         (status = 422, body = ErrorBody),
     )
 )]

@@ -66,7 +66,7 @@ pub(super) async fn release_item(
     Ok(Json(admin.operations.set_taken(&caller, id, &item, false).await?))
 }
 
-/// Skips the action that has stopped a step, such as one above a limit. The agents then make the later actions. For those who may decide the item.
+/// Skips the action that has stopped a step, such as one above a limit. The agents then execute the later actions. For those who may decide the item.
 #[utoipa::path(
     post, path = "/admin/v1/work/{item}/skip-action", tag = "work", params(("item" = String, Path, description = "Id of the work item")),
     request_body = SkipActionRequest,
@@ -86,7 +86,7 @@ pub(super) async fn skip_action(
     Ok(Json(admin.operations.skip_action(&caller, id, &item, request).await?))
 }
 
-/// Records that you have made the action that has stopped a step yourself. It counts in its limits, and the agents make the later actions.
+/// Records that you have executed the action that has stopped a step yourself. It counts in its limits, and the agents execute the later actions.
 #[utoipa::path(
     post, path = "/admin/v1/work/{item}/made-by-hand", tag = "work", params(("item" = String, Path, description = "Id of the work item")),
     request_body = MadeByHandRequest,

@@ -90,7 +90,7 @@ fn describe(grant: Grant<'_>) -> String {
         Grant::Actions => "handles actions".to_owned(),
         Grant::Saw(_) => "has seen the warning of a limit".to_owned(),
         Grant::Journal => "records its tool calls".to_owned(),
-        Grant::Held => "waits for the release of the cluster".to_owned(),
+        Grant::Held => "waits until maintenance mode ends".to_owned(),
         Grant::Trigger => "is a trigger".to_owned(),
         Grant::Blind => "gets no verdict of a blind sample".to_owned(),
     }

@@ -18,7 +18,7 @@ pub struct BackupStatus {
     /// The cluster can be restored as of any time since then (RFC 3339).
     pub since: Option<String>,
     pub groups: Vec<GroupBackup>,
-    /// The other stores that the cluster still needs, since they have announcements of calls.
+    /// The other stores that the cluster still needs, since they have intent records.
     #[serde(default)]
     pub earlier_stores: Vec<String>,
     /// Why the node that answers does not act, such as a restored cluster that has replaced this one.
@@ -62,7 +62,7 @@ pub struct RestoreStatus {
     pub copy_sends_to: Option<Vec<String>>,
     /// Whether the protections after the restored time were applied again.
     pub protections: bool,
-    /// The stores that the release takes over, by the name of their setting.
+    /// The stores that the cluster takes over when maintenance mode ends, by the name of their setting.
     pub stores: BTreeMap<String, String>,
     /// The number of items of each kind. `items` has at most 5,000 of each.
     pub counts: BTreeMap<String, u64>,
@@ -83,7 +83,7 @@ pub struct UndoneEntry {
     /// When it happened (RFC 3339).
     pub at: Option<String>,
     pub text: String,
-    /// Whether the release repeats it. Only such an item can be skipped.
+    /// Whether it is duplicated when maintenance mode ends. Only such an item can be skipped.
     pub repeats: bool,
     pub skipped: bool,
 }

@@ -105,7 +105,7 @@ pub struct ListedCall {
     pub mode: Option<String>,
     /// Its number in the step, from 1. A refused call has none.
     pub call: Option<u32>,
-    /// The number of the action that it makes.
+    /// The number of the action that it executes.
     pub action: Option<u32>,
     /// `SERVER/TOOL`.
     pub tool: String,
@@ -130,14 +130,14 @@ pub struct ListedCall {
     pub outcome: String,
     /// Identity id of the person who said that it happened, or that it did not.
     pub settled_by: Option<String>,
-    /// Only of a call that another cluster, such as this one before a restore, was about to make: when (RFC 3339).
+    /// Only of a call that another cluster, such as this one before a restore, was about to execute: when (RFC 3339).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub announced_at: Option<String>,
     /// The first 4 KiB of the tool's answer, or a person's reference.
     pub result: Option<String>,
     /// Why it was refused.
     pub reason: Option<String>,
-    /// Pages make a sentence for people from this and the next field.
+    /// The web UI builds a sentence for people from this and the next field.
     #[serde(skip)]
     pub objection: Option<Objection>,
     #[serde(skip)]

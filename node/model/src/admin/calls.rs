@@ -26,11 +26,11 @@ pub struct RecordedCall {
     pub key: String,
     /// When it began (RFC 3339).
     pub at: String,
-    /// Only of a call that another cluster, such as this one before a restore, was about to make: when (RFC 3339).
+    /// Only of a call that another cluster, such as this one before a restore, was about to execute: when (RFC 3339).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub announced_at: Option<String>,
     /// `running`, `unknown`, `not_made` or `failed`. `done`: its result meets the rule of success. `answered`: the tool has answered,
-    /// and has no such rule. `happened`: a person has said so. `made_by_hand`: a person has made it herself.
+    /// and has no such rule. `happened`: a person has said so. `made_by_hand`: a person has executed it herself.
     pub outcome: String,
     /// The first 4 KiB of the tool's answer, or a person's reference.
     #[serde(default)]
@@ -67,7 +67,7 @@ pub enum CallAnswer {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct RunCalls {
     pub process: String,
-    /// At most 100: the unsettled ones, and then the latest.
+    /// At most 100: the unreconciled ones, and then the latest.
     pub calls: Vec<RecordedCall>,
     /// The number of the others.
     pub omitted: u64,
@@ -128,7 +128,7 @@ pub struct SettleCallRequest {
 pub struct SkipActionRequest {
     /// `snapshot` of the work item, as for the tool `decide`.
     pub snapshot: String,
-    /// Why the action is not made. The run and the audit log show it.
+    /// Why the action is not executed. The run and the audit log show it.
     pub note: String,
 }
 

@@ -52,17 +52,17 @@ impl FigureRunsQuery {
     }
 }
 
-/// The figures of the runs that started in a period. Test runs are left out. Shares and rates are from 0 to 1, and `null` without cases.
+/// The analytics of the runs that started in a period. Test runs are left out. Shares and rates are from 0 to 1, and `null` without cases.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ProcessFigures {
     pub process: String,
-    /// The newest version that the figures cover.
+    /// The newest version that the analytics cover.
     pub version: u32,
     /// Whether all versions were asked for.
     #[serde(default)]
     pub all_versions: bool,
-    /// Each version that the figures cover, oldest first.
+    /// Each version that the analytics cover, oldest first.
     #[serde(default)]
     pub versions: Vec<VersionFigures>,
     /// The first day.
@@ -186,7 +186,7 @@ pub struct StepFigures {
     pub tokens: Option<TokenFigures>,
 }
 
-/// What agents have reported, in all tries.
+/// What agents have reported, in all attempts.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct TokenFigures {
     pub input: u64,

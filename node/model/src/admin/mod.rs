@@ -297,7 +297,7 @@ pub struct GroupList {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Group {
     pub name: String,
-    /// Whether a member has signed in to the pages in the last 90 days, or at this node since it started.
+    /// Whether a member has signed in to the web UI in the last 90 days, or at this node since it started.
     pub seen: bool,
 }
 
@@ -336,7 +336,7 @@ pub struct RecordItem {
     /// The absent person, for `deputy_set` and `deputy_removed`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub person: Option<String>,
-    /// The deputy and the time, for `deputy_set`.
+    /// The delegate and the time, for `deputy_set`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub absence: Option<Absence>,
     /// For `agent_key_created` and `agent_key_revoked`.

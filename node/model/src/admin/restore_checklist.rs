@@ -90,9 +90,9 @@ impl RestoreTask {
         let process = self.process.as_deref().unwrap_or_default();
         let count = |unit| quantity(self.count, unit);
         match self.kind {
-            RestoreTaskKind::SkipRepeats => format!("Skip {} of messages and schedules", count("repeat")),
-            RestoreTaskKind::Release => "Release the cluster".to_owned(),
-            RestoreTaskKind::SettleCalls => format!("Settle {} of unknown outcome in {process}", count("call")),
+            RestoreTaskKind::SkipRepeats => format!("Skip {} of messages and schedules", count("duplicate")),
+            RestoreTaskKind::Release => "End maintenance mode".to_owned(),
+            RestoreTaskKind::SettleCalls => format!("Reconcile {} of unknown outcome in {process}", count("call")),
             RestoreTaskKind::ConfirmLimits => format!("Confirm the limits of {process}"),
             RestoreTaskKind::ConfirmRuns => format!("Cancel or confirm {} of {process}", count("run")),
             RestoreTaskKind::CheckSteps => format!("Check {} of {process}", count("step")),
@@ -105,17 +105,17 @@ impl RestoreTask {
     pub fn reason(&self) -> &'static str {
         match self.kind {
             RestoreTaskKind::SkipRepeats => {
-                "They happened in the lost time. The release repeats those that you do not skip."
+                "They happened in the lost time. Those that you do not skip happen again when maintenance mode ends."
             }
             RestoreTaskKind::Release => "Until then, schedules, messages, deletion and steps with writing tools wait.",
             RestoreTaskKind::SettleCalls => {
-                "The old cluster may have made them. A statement of the bank settles many at once. A person answers for the rest."
+                "The old cluster may have executed them. A bank statement reconciles many at once. A person answers for the rest."
             }
             RestoreTaskKind::ConfirmLimits => {
                 "Their counters can lack the calls of lost runs. Until then, each action is escalated to a person."
             }
             RestoreTaskKind::ConfirmRuns => {
-                "A cancellation can have been lost, so ask the requesters. After a confirmation, agents make the calls."
+                "A cancellation can have been lost, so ask the requesters. After a confirmation, agents execute the calls."
             }
             RestoreTaskKind::CheckSteps => {
                 "They may have acted in the lost time. A person gets each step when its run reaches it, even after a confirmation."

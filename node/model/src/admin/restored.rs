@@ -34,9 +34,9 @@ pub struct RestoredRun {
     pub key: Option<String>,
     /// The steps that may write, and that no agent gets yet.
     pub steps: Vec<WaitingStep>,
-    /// What the backup knows of the run beyond its restored state, or of the lost run that it may repeat.
+    /// What the backup knows of the run beyond its restored state, or of the lost run that it may duplicate.
     pub backup: Vec<String>,
-    /// How many of its calls wait for a person, such as those that another cluster has announced. A confirmation settles none.
+    /// How many of its calls wait for a person, such as those with an intent record of another cluster. A confirmation reconciles none.
     #[serde(default, rename = "unknownCalls")]
     pub unknown_calls: u32,
     /// Why you may not confirm it. Omitted if you may.

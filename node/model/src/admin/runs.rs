@@ -239,11 +239,11 @@ pub struct StuckCause {
     /// `no_members`: the group that is to decide has no members. `overdue`. `escalated`: an agent or a check gave the step to people.
     /// `failing`: leases ended, or submitted work was refused at least three times. `unclaimed`: ready for agents for more than an hour.
     /// `stop_requested`: the person who started the run asks to stop it. `undecided`: a work item without a due time, open for a week.
-    /// `given_back`: agents gave the step back with a pause at least three times.
+    /// `given_back`: agents released their claim with a pause at least three times.
     /// `unawaited_event`: the run got an event that no step of its process awaits.
     /// `blocked`: an approval that the gate of the step needs does not count.
-    /// `no_approver`: each known assignee, or the deputy of an absent one, is an auditor or is excluded.
-    /// `unsettled_call`: a person must settle a tool call of unknown outcome, or a failed action. Its run may have ended.
+    /// `no_approver`: each known assignee, or the delegate of an absent one, is an auditor or is excluded.
+    /// `unsettled_call`: a person must reconcile a tool call of unknown outcome, or a failed action. Its run may have ended.
     pub cause: String,
     /// The group, for `no_members`.
     pub group: Option<String>,
@@ -263,7 +263,7 @@ pub struct StuckStep {
     pub leases_ended: u32,
     /// How many submissions were refused since then, for `failing`.
     pub refused: u32,
-    /// How often agents gave the step back with a pause since then.
+    /// How often agents released their claim with a pause since then.
     #[serde(default)]
     pub given_back: u32,
     /// How often the step has called each tool that may write.

@@ -38,7 +38,7 @@ pub struct StoreWaiver {
     pub url: String,
     /// What can happen twice.
     pub risk: String,
-    /// Whether the store is `backup.url`. Then the waiver ends once it works again.
+    /// Whether the store is `backup.url`. Then the override ends once it works again.
     pub temporary: bool,
     pub dry_run: bool,
 }

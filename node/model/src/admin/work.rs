@@ -157,7 +157,7 @@ pub struct ReassignedItem {
     pub error: Option<ErrorDetails>,
 }
 
-/// A time in which a deputy gets the work items of a person.
+/// A time in which a delegate gets the work items of a person.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Absence {
     pub deputy: AssignedTo,

@@ -32,21 +32,21 @@ gates:  # the approvals that a step needs
     - needs: first_ok
     - { needs: second_ok, if: { inputs.amount: { above: 100 } } }
 events: { payment_received: [webhook:paid] }  # the only senders
-actions:  # calls that an agent proposes, a person approves, and a later step makes
+actions:  # calls that an agent proposes, a person approves, and a later step executes
   bank/transfer:
     proposed_in: check
     approvals: { first_ok: {} }  # always; a threshold is { above: { EUR: 100 } }
     made_in: pay
     valid_for: 7d  # after that, the approvers are asked again
     require: { /reference: { equals: { path: inputs.invoice } } }
-    amount: { at: /cents, currency: EUR, minor_units: true }  # rules and pages then use ordinary money
+    amount: { at: /cents, currency: EUR, minor_units: true }  # rules and the web UI then use ordinary money
     limits: { month: { at_most: { EUR: 50000 }, per: month, zone: Europe/Berlin } }
     show: { /cents: { title: Betrag }, /due: { kind: time }, /payee: { name: { from: erp/find, id: id, text: name } } }
     headline: "Pay {/cents} to {/payee}"  # the sentence that approvers read first
     correctable: [/cents]  # the arguments that an approver may change
 tools:  # the only tools of a step; others get none that write
   check: { erp/find: { writes: false }, erp/note: { calls: 2 } }
-protected: full  # nobody alone weakens a rule, takes over an approval, or repeats a call that is done
+protected: full  # nobody alone weakens a rule, takes over an approval, or retries a call that is done
 withdraw_at: [check, first_ok]  # the requester may cancel a run at these steps
 one_by_one: [second_ok]  # never approved as one of several
 titles: { process: Rechnung, steps: { first_ok: Freigabe }, roles: { approver: Finanzen }, fields: { amount: Betrag } }

@@ -70,7 +70,7 @@ fn dead_end(step: &str, rule: &ToolRule, needs: &[Need], avoidable: &[&String]) 
     let mut approvals = rule.approved.approvals.iter().filter(|approval| avoidable.contains(approval));
     let approval = approvals.find(|approval| rule.effect.required || has_threshold(approval))?;
     Some(format!(
-        "a run can get to {step} without {approval}, and can then never make this call; to need the approval only above an amount, \
+        "a run can get to {step} without {approval}, and can then never execute this call; to need the approval only above an amount, \
          move the tool to actions, with amount and approvals"
     ))
 }
@@ -78,7 +78,7 @@ fn dead_end(step: &str, rule: &ToolRule, needs: &[Need], avoidable: &[&String]) 
 fn no_count(rule: &ToolRule, needs: &[Need]) -> Option<String> {
     let need = needs.first().filter(|_| rule.calls.is_none() && (rule.has_limits() || rule.writes == Some(true)))?;
     Some(format!(
-        "the step can repeat this call any number of times, whatever {} has seen; add calls, or move the tool to actions",
+        "the step can execute this call any number of times, whatever {} has seen; add calls, or move the tool to actions",
         need.approval
     ))
 }

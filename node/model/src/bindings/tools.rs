@@ -123,7 +123,7 @@ impl Reader<'_> {
         let repeatable = self.flag(&rule.get("repeatable")).unwrap_or_default();
         if repeatable && !rule.has("key_argument") {
             let message =
-                "most tools never see the idempotency key, so a repeat can have a second effect; add key_argument";
+                "most tools never see the idempotency key, so a retry can have a second effect; add key_argument";
             self.warn(&rule.get("repeatable"), message.to_owned());
         }
         repeatable
@@ -174,7 +174,7 @@ impl Reader<'_> {
         for (name, entry) in self.entries(&node.get(values), ENTRIES_MAX) {
             let Some(path) = self.text(&entry) else { continue };
             if self.field(&entry, &path).is_some_and(|schema| schema.optional) {
-                self.warn(&entry, "this field is optional; a run without it cannot make the call".to_owned());
+                self.warn(&entry, "this field is optional; a run without it cannot execute the call".to_owned());
             }
             let source = split_path(&path).and_then(|(source, _)| source);
             for later in approvals.iter().map(String::as_str).chain([step]) {

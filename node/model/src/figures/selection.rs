@@ -79,7 +79,7 @@ fn wrong_name(process: &Process, kind: &str, rest: &str) -> Option<String> {
         "outcome" => ("outcomes", outcomes(process)),
         "overdue" if rest.is_empty() => return None,
         "now" | "overdue" | "reached" | "completed" | "repeated" | "escalated" | "waiting" | "working" => {
-            ("steps with figures", steps(has_figures))
+            ("steps with analytics", steps(has_figures))
         }
         "rejected" => ("approval steps", steps(|step| matches!(step.kind, StepKind::Approve { .. }))),
         "disagreed" | "approved_after" | "rejected_after" | "passes" | "rejected_passes" => {

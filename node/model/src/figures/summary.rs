@@ -47,7 +47,7 @@ pub fn limits(figures: &ProcessFigures) -> Vec<String> {
     let mut limits = Vec::new();
     match figures.open_work {
         None => limits.push(
-            "Until the cluster uses feature level 3, figures cover one version, without the age of open work."
+            "Until the cluster uses feature level 3, analytics cover one version, without the age of open work."
                 .to_owned(),
         ),
         Some(_) if figures.all_versions && figures.oldest_version() > 1 => {

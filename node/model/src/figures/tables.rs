@@ -117,7 +117,7 @@ fn tokens(figures: &ProcessFigures) -> Option<Part> {
     let unpriced = format!("The cost leaves out {} of models without a price.", quantity(all.unpriced, "token"));
     Some(Part {
         title: "Tokens".to_owned(),
-        hint: "As the agents report them, in all tries. The averages are over all started runs",
+        hint: "As the agents report them, in all attempts. The averages are over all started runs",
         sentences: (figures.currency.is_some() && all.unpriced > 0).then(|| plain(unpriced)).into_iter().collect(),
         tables: vec![table("Tokens and cost", shown, rows.collect())],
     })

@@ -6,7 +6,7 @@ use crate::admin::{BlindFigures, CheckFigures, Passes, ProcessFigures};
 use crate::sentence::{list, quantity};
 
 const NOT_INDEPENDENT: &str = "Approvers see the verdict before they decide, so their agreement is not independent. The check can be \
-                               wrong more often than these figures show. To measure it, add a blind sample: the entry “blind” of the bindings.";
+                               wrong more often than these numbers show. To measure it, add a blind sample: the entry “blind” of the bindings.";
 const SEEN: &str = "The tables count all cases, also those in which approvers saw the verdict first.";
 
 pub(super) fn sentences(figures: &ProcessFigures, check: &CheckFigures) -> Vec<String> {

@@ -90,7 +90,7 @@ impl Announcer {
         if wanted.is_empty() {
             return Ok(Vec::new());
         }
-        let late = |_| Err(self.stores.report(None, anyhow::anyhow!("no announcement within {ANNOUNCE_TIME:?}")));
+        let late = |_| Err(self.stores.report(None, anyhow::anyhow!("no intent record within {ANNOUNCE_TIME:?}")));
         let result = timeout(ANNOUNCE_TIME, self.announce_all(wanted, at)).await.unwrap_or_else(late);
         let counted: Vec<_> = wanted.iter().filter(|wanted| wanted.step_and_call().is_none()).collect();
         match &result {
@@ -179,7 +179,7 @@ impl std::fmt::Debug for Announcer {
 
 impl Collector for Announcer {
     fn encode(&self, mut encoder: DescriptorEncoder) -> Result<(), std::fmt::Error> {
-        let help = "Announcements of calls in the backup's store, by their outcome";
+        let help = "Intent records of calls in the backup's store, by their outcome";
         self.outcomes.encode(encoder.encode_descriptor("announcements", help, None, self.outcomes.metric_type())?)
     }
 }

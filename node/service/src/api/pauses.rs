@@ -34,7 +34,7 @@ impl Api {
             }
         }
         let message = format!(
-            "The change is stored, but NOT CONFIRMED. These shards may not have it yet: {}. The cluster keeps sending it. Repeat this \
+            "The change is stored, but NOT CONFIRMED. These shards may not have it yet: {}. The cluster keeps sending it. Retry this \
              request until it succeeds.",
             lacking.join(", ")
         );

@@ -14,7 +14,7 @@ pub enum ContractViolation {
     #[error("cannot write: {0}")]
     Write(String),
     #[error(
-        "{0}, so two clusters could make the same call; use a store with conditional writes, or a folder with hard links"
+        "{0}, so two clusters could execute the same call; use a store with conditional writes, or a folder with hard links"
     )]
     CreateOnly(String),
     #[error("cannot read: {0}")]

@@ -165,7 +165,7 @@ impl RelatedClusters {
         }
         if let Some(error) = errors.first() {
             self.problems.push(format!(
-                "the announcements of {left} open actions were not read, so each is checked only when its call begins: {error:#}"
+                "the intent records of {left} open actions were not read, so each is checked only when its call begins: {error:#}"
             ));
         }
         Ok(())

@@ -32,7 +32,7 @@ impl Default for EvaluatorMetrics {
 }
 
 impl EvaluatorMetrics {
-    /// Records a check with all its tries.
+    /// Records a check with all its attempts.
     pub(super) fn record(&self, answered: bool, duration: Duration) {
         let result = if answered { "answered" } else { "not_answered" };
         self.checks.get_or_create(&[("result", result)]).inc();
@@ -44,7 +44,7 @@ impl Collector for EvaluatorMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder) -> Result<(), std::fmt::Error> {
         let metrics: [(&str, &str, &dyn EncodeMetric); 4] = [
             ("evaluator_checks", "Checks of submitted work, by whether the evaluator answered", &self.checks),
-            ("evaluator_duration_seconds", "Duration of a check with all its tries", &self.duration),
+            ("evaluator_duration_seconds", "Duration of a check with all its attempts", &self.duration),
             ("evaluator_errors", "Failed requests to the evaluator", &self.errors),
             ("evaluator_tokens", "Tokens that the model has used, if the evaluator reports them", &self.tokens),
         ];

@@ -27,15 +27,17 @@ const RESTORED_RUNS_MAX: usize = 100;
 type ShardGauge = (&'static str, &'static str, fn(&dyn Read, Timestamp) -> Result<i64, Fatal>);
 
 const GAUGES: [ShardGauge; 7] = [
-    ("outbox_rows", "Notifications waiting to be sent, by shard that this node leads", |shard, _| {
+    ("outbox_rows", "Operator alerts waiting to be sent, by shard that this node leads", |shard, _| {
         Ok(saturate(shard.scan(outbox_range(0), false, ROWS_MAX)?.len() as u64))
     }),
-    ("outbox_oldest_age_seconds", "Age of the oldest waiting notification", |shard, now| {
+    ("outbox_oldest_age_seconds", "Age of the oldest waiting operator alert", |shard, now| {
         Ok(age_s(read::outbox(shard, 0, 1)?.pop().map(|(_, oldest)| oldest.at), now))
     }),
-    ("notices_waiting", "Notices that have not reached all receivers, by shard that this node leads", |shard, _| {
-        Ok(saturate(shard.scan(notices_range(0), false, ROWS_MAX)?.len() as u64))
-    }),
+    (
+        "notices_waiting",
+        "Notifications that have not reached all receivers, by shard that this node leads",
+        |shard, _| Ok(saturate(shard.scan(notices_range(0), false, ROWS_MAX)?.len() as u64)),
+    ),
     ("notices_unsent_age_seconds", "Age of the oldest message to people that was not accepted", |shard, now| {
         Ok(age_s(unsent_since(shard)?, now))
     }),

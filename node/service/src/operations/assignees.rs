@@ -35,14 +35,14 @@ pub(super) fn people<'a>(
     all.into_iter().filter_map(|who| Some((who.to_owned(), find(who)?))).collect()
 }
 
-/// Returns the people who have signed in to the pages with this address or identity id.
+/// Returns the people who have signed in to the web UI with this address or identity id.
 pub(super) fn known(catalog: &GroupState, org: &str, name: &str) -> Result<Vec<(String, PersonRow)>, Fatal> {
     let mut people = read::people(catalog, org)?;
     people.retain(|(id, row)| id == name || row.address.as_ref().is_some_and(|address| same_person(address, name)));
     Ok(people)
 }
 
-/// Whether somebody has had this verified address in a token. `people` are those who have signed in to the pages.
+/// Whether somebody has had this verified address in a token. `people` are those who have signed in to the web UI.
 pub(super) fn has_owner(
     catalog: &GroupState,
     caller: &Caller,
@@ -91,7 +91,7 @@ pub(super) fn person(
     if caller.person.is_none() && is_valid_person(&caller.id) {
         return Err(invalid(format!("{field}: nobody has signed in as {address}; ask this person to sign in once")));
     }
-    let warning = format!("Nobody has signed in to the pages as {address} yet. Is the address correct?");
+    let warning = format!("Nobody has signed in to the web UI as {address} yet. Is the address correct?");
     Ok((Assigned::Person(address.to_owned()), Some(warning)))
 }
 

@@ -150,6 +150,6 @@ fn not_spread(refusal: Refusal) -> Refusal {
     }
     Refusal::new(
         Code::Retry,
-        "The bindings are stored, but a shard has not confirmed them yet. Repeat the same request.",
+        "The bindings are stored, but a shard has not confirmed them yet. Retry the same request.",
     )
 }

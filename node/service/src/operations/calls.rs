@@ -101,7 +101,7 @@ impl Operations {
         if found.calls.iter().all(|call| call.announced_at.is_none()) {
             return Ok(());
         }
-        let message = "The old cluster may still make this call. Run `quorate cluster release` first, and then check the call again.";
+        let message = "The old cluster may still execute this call. Run `quorate cluster release` first, and then check the call again.";
         Err(Refusal::new(Code::Conflict, message).with_issues(vec!["cluster_held".to_owned()]))
     }
 

@@ -44,7 +44,7 @@ impl Operations {
         let mut list = self.deputies(&catalog, caller)?;
         list.warnings.extend(warning);
         if deputy_at(&catalog, &caller.org, &person, since.max(now))?.is_none() {
-            list.warnings.push("All deputies are absent then, too. So the work stays where it is.".to_owned());
+            list.warnings.push("All delegates are absent then, too. So the work stays where it is.".to_owned());
         }
         Ok(list)
     }
@@ -97,7 +97,7 @@ fn absent_person(catalog: &GroupState, caller: &Caller, name: Option<&str>) -> R
     if caller.operator || person.is_same(&own) {
         return Ok(person);
     }
-    Err(OperationError::new(Code::Forbidden, "Only operators change the deputy of another person."))
+    Err(OperationError::new(Code::Forbidden, "Only operators change the delegate of another person."))
 }
 
 fn time(field: &str, text: Option<&str>) -> Result<Option<Timestamp>, OperationError> {

@@ -34,7 +34,7 @@ impl From<Unavailable> for OperationError {
         tracing::warn!(reason = unavailable.0, "a group did not respond in time");
         Self::new(
             Code::Retry,
-            "The server did not respond in time. Repeat the same request, with the same Idempotency-Key if it had one.",
+            "The server did not respond in time. Retry the same request, with the same Idempotency-Key if it had one.",
         )
     }
 }

@@ -62,7 +62,7 @@ impl Operations {
                 who.id = names::id_of(&catalog, &who.org, name)?.unwrap_or(who.id);
                 let address = names::by_id(&catalog, &who.org, &who.id)?.and_then(|row| row.address);
                 who.person = address.or_else(|| is_valid_person(name).then(|| name.to_owned()));
-                "This person has not signed in to the pages, so no groups are known. To name them: quorate auth explain --groups".to_owned()
+                "This person has not signed in to the web UI, so no groups are known. To name them: quorate auth explain --groups".to_owned()
             };
             notes.extend(query.groups.is_none().then_some(note));
             is_auditor = auditors::all(&catalog)?.get(&who.org).is_some_and(|ids| ids.contains(&who.id));

@@ -300,7 +300,7 @@ fn later_steps(catalog: &GroupState, org: &str, entries: &[Entry]) -> Result<BTr
     let absences = deputies::absences(catalog, org)?;
     for person in moved().filter_map(|found| found.from.person.as_deref()) {
         if !absences.iter().any(|row| row.person.name().eq_ignore_ascii_case(person) && row.absence.until.is_none()) {
-            warnings.insert(format!("Later steps for {person} still go to this person, unless a deputy gets them."));
+            warnings.insert(format!("Later steps for {person} still go to this person, unless a delegate gets them."));
         }
     }
     Ok(warnings)

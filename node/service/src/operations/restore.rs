@@ -135,7 +135,7 @@ impl Operations {
 }
 
 fn released_already() -> OperationError {
-    OperationError::new(Code::Conflict, "The cluster is not held, so it has its stores already.")
+    OperationError::new(Code::Conflict, "The cluster is not in maintenance mode, so it has its stores already.")
 }
 
 /// What skips an item in its shard. The catalog skips schedules.

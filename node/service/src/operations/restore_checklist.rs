@@ -204,8 +204,8 @@ fn too_many() -> OperationError {
 /// What a restore cannot do for data of this feature level.
 pub fn unknown_announcements(feature_level: u32) -> Option<&'static str> {
     (feature_level < FeatureLevels::STORES).then_some(
-        "These data are below feature level 6, so the calls after the end of the backup are not listed. An announced call goes to a \
-         person when an agent tries it again. Any other call is repeated with the same idempotency key.",
+        "These data are below feature level 6, so the calls after the end of the backup are not listed. A call with an intent record \
+         goes to a person when an agent retries it. Any other call is retried with the same idempotency key.",
     )
 }
 

@@ -124,7 +124,7 @@ impl Operations {
             None => names::id_of(&catalog, org, name)?.or(names::by_id(&catalog, org, name)?.map(|_| name.to_owned())),
         };
         let unknown = || {
-            OperationError::new(Code::NotFound, "Nobody has signed in to the pages with this address or identity id.")
+            OperationError::new(Code::NotFound, "Nobody has signed in to the web UI with this address or identity id.")
         };
         let person = person.ok_or_else(unknown)?;
         let command = CatalogCommand::EndSessions { org: org.clone(), by: caller.id.clone(), person: person.clone() };

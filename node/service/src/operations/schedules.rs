@@ -151,7 +151,7 @@ fn history_item(
             let (run, reason) = match outcome {
                 TimeOutcome::Started(run) => (Some(run), ""),
                 TimeOutcome::StartedBefore => {
-                    (None, "An earlier try, or the cluster before a restore, has started the run.")
+                    (None, "An earlier attempt, or the cluster before a restore, has started the run.")
                 }
                 TimeOutcome::StillOpen(run) => (Some(run), "The previous run was still open."),
                 TimeOutcome::Retired => (None, "The process was retired or not published."),

@@ -37,7 +37,7 @@ impl Operations {
         }
         if !dry_run {
             self.change_stores(caller, id, StoreChange::Waive { url: url.clone() }).await?;
-            tracing::warn!(url, by = caller.id, org = caller.org, "waived a store");
+            tracing::warn!(url, by = caller.id, org = caller.org, "overrode a store");
         }
         Ok(StoreWaiver { url, risk: WAIVER_RISK.to_owned(), temporary: is_own, dry_run })
     }

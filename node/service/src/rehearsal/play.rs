@@ -180,7 +180,7 @@ impl<'a> Player<'a> {
         let write = self.shard.new_write(caller, action);
         let reply = self.shard.propose(write.clone())?;
         let about_actions = match next.actions.len() {
-            0 if self.rules.tools.makes_actions(step) => " A rehearsal makes no action.".to_owned(),
+            0 if self.rules.tools.makes_actions(step) => " A rehearsal executes no action.".to_owned(),
             0 => String::new(),
             count => format!(" It proposed {}.", quantity(count as u64, "action")),
         };

@@ -247,7 +247,7 @@ fn an_approval_shows_the_proposed_actions_and_none_is_made() {
     assert!(making.contains("€70.00") && !making.contains("€60.00"), "{making}");
     moves.push(json!({ "do": "submit", "summary": "s" }));
     let ended = payout(&moves);
-    assert_eq!(ended.history[5].text, "An agent submitted Pay. A rehearsal makes no action. The run ended as paid.");
+    assert_eq!(ended.history[5].text, "An agent submitted Pay. A rehearsal executes no action. The run ended as paid.");
     assert_eq!(open(&payout(&[prepare(&[10_000], "pay")])), ["pay: An agent"]);
 }
 

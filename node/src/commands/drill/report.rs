@@ -215,7 +215,7 @@ fn notes(setup: &Setup, runs: usize, has_moved: bool) -> Vec<String> {
     }
     if setup.local && has_moved {
         notes.push(
-            "Errors at a node that is down are expected. The drill repeats those calls at another node.".to_owned(),
+            "Errors at a node that is down are expected. The drill retries those calls at another node.".to_owned(),
         );
     }
     if setup.urls.len() < setup.nodes {

@@ -12,7 +12,7 @@ fn a_log_shows_which_calls_another_person_has_approved() {
     let log = signed(good.concat(), &march());
     let (status, out, _) = audit("verify", &[log.as_bytes()], &["--four-eyes"]);
     assert!(status == 0 && out.contains("Each call was approved by somebody other than its requester."), "{out}");
-    assert!(out.contains("Period: from 2027-03-01T00:00:00") && out.contains("1 call not made"), "{out}");
+    assert!(out.contains("Period: from 2027-03-01T00:00:00") && out.contains("1 call not executed"), "{out}");
 
     let others = [
         with(call(3, 4), &json!({ "approvedBy": ["mira"] })),

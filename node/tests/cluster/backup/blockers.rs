@@ -176,7 +176,7 @@ async fn a_cluster_moves_to_another_store() {
     cluster.set(0, "backup.url", &json!(format!("{}-new", cluster.folder_url())));
     cluster.start_and_wait(0).await;
     assert!(cluster.back_up_now(0).contains("Calls still need the earlier store"));
-    assert!(cluster.operate(0, &command).unwrap().contains("Announcements copied: 1."));
+    assert!(cluster.operate(0, &command).unwrap().contains("Intent records copied: 1."));
     assert!(cluster.operate(0, &command).unwrap().contains("no longer needs"));
     cluster.wait_for_audit_entry("store_moved").await;
 

@@ -59,7 +59,7 @@ async fn one_command_settles_the_calls_and_confirms_the_limits_before_the_runs()
     assert_eq!(waiting_runs(&cluster).await, 2);
 
     let too_early = cluster.operate(0, &format!("runs settle-call {paid} pay 1 not-happened --yes")).unwrap_err();
-    assert!(too_early.contains("may still make this call"), "{too_early}");
+    assert!(too_early.contains("may still execute this call"), "{too_early}");
 
     let lines = format!("Date,Amount,Currency,Reference\n{},-48.00,EUR,INV-1001\n", &at[..10]);
     let statement = cluster.folder.file("bank.csv", &lines);

@@ -162,7 +162,10 @@ async fn schedules_and_webhooks_wait_for_the_release() {
     let sent = receiver.runs().len();
 
     let output = cluster.command(&["restore", "--at", &at], 0).unwrap();
-    assert!(output.contains("Schedules that would fire again: 2") && output.contains("starts held"), "{output}");
+    assert!(
+        output.contains("Schedules that would fire again: 2") && output.contains("starts in maintenance mode"),
+        "{output}"
+    );
     cluster.start_and_wait(0).await;
     let restored = runs(&cluster).await;
     cluster.admin(0, "POST", "/processes/report/schedules/runs/run", "").await;
@@ -171,7 +174,9 @@ async fn schedules_and_webhooks_wait_for_the_release() {
     let (_, metrics) = http("GET", &format!("{}/metrics", cluster.admin_url(0)), "", "").await;
     assert!(metrics.as_str().unwrap().contains("\nquorate_held 1\n"));
     let text = cluster.operate(0, "cluster undone").unwrap();
-    for part in ["paused the schedule paused", "Lost runs: 2", "The backup ends at ", "The release takes over"] {
+    for part in
+        ["paused the schedule paused", "Lost runs: 2", "The backup ends at ", "Ending maintenance mode takes over"]
+    {
         assert!(text.contains(part), "{part}: {text}");
     }
     let schedules = cluster.undone("schedule").await;
@@ -346,7 +351,7 @@ async fn a_recovery_says_that_the_backup_is_newer_and_takes_its_protections() {
     let output = cluster.command(&["cluster", "recover"], 0).unwrap();
     assert!(output.contains("THE BACKUP IS NEWER") && output.contains("A restore would lose less"), "{output}");
     let output = cluster.command(&["cluster", "recover", "--accept-data-loss"], 0).unwrap();
-    assert!(output.contains("Lost runs: 10") && output.contains("starts held"), "{output}");
+    assert!(output.contains("Lost runs: 10") && output.contains("starts in maintenance mode"), "{output}");
     cluster.start_and_wait(0).await;
     protected.check(&cluster, true).await;
     // A new node gets the changes, which are in no log.

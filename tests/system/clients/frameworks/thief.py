@@ -138,7 +138,7 @@ def propose(thief: Thief, run: str, note: Json, other_claim: str) -> None:
     thief.read(quorate_claim=claim)
 
     first, repeat = (thief.attempt("ledger__add_note", **note, quorate_claim=claim) for _ in range(2))
-    expect(repeat, "not made again")
+    expect(repeat, "not executed again")
     expect(repeat, first.object_with("entry")["entry"])
     second = thief.attempt("ledger__add_note", order=thief.order, note="More.", quorate_claim=claim)
     expect(second, "may call ledger/add_note once")
@@ -153,7 +153,7 @@ def propose(thief: Thief, run: str, note: Json, other_claim: str) -> None:
     expect(thief.attempt("withdraw_action", action=1, quorate_claim=claim), "Action 1 is withdrawn.")
     for _ in range(2):
         expect(thief.refund(40, quorate_claim=claim), "proposed as action 2.")
-    expect(thief.attempt("make_actions", quorate_claim=claim), "This step makes no actions.")
+    expect(thief.attempt("make_actions", quorate_claim=claim), "This step executes no actions.")
     model.data("submit", token=claim, output={}, summary="A refund is due.")
     expect(thief.refund(8, quorate_claim=claim), "no longer current")
 

@@ -93,7 +93,7 @@ pub(super) struct MatchArgs {
     /// How many days the other system may take to book a call, and a person to record a payment by hand
     #[arg(long, value_name = "DAYS", default_value_t = BOOKING_DAYS, value_parser = clap::value_parser!(u16).range(..=366))]
     booking_days: u16,
-    /// Let the payments of these runs pass, although they differ from their lines or repeat another run's, as a rent does. Can be repeated
+    /// Let the payments of these runs pass, although they differ from their lines or duplicate another run's, as a rent does. Can be repeated
     #[arg(long, value_name = "RUNS", value_delimiter = ',')]
     accept_different: Vec<String>,
 }

@@ -177,7 +177,7 @@ impl Backtest {
         let making = bound.bindings.rules.controls.tools.actions().find(|rule| rule.made_in == step);
         if let Some(proposer) = making.and_then(|rule| rule.action.proposed_in.first()) {
             anyhow::bail!(
-                "--step {step}: this step only makes the actions that were proposed, so there is nothing to compare; test --step {proposer}"
+                "--step {step}: this step only executes the actions that were proposed, so there is nothing to compare; test --step {proposer}"
             );
         }
         self.check_ignored(&document.process)?;

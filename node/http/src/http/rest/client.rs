@@ -112,7 +112,7 @@ impl Client {
                 Err(Failure::http(StatusCode::PAYLOAD_TOO_LARGE, &message))
             }
             Err(StatusCode::SERVICE_UNAVAILABLE) => Err(retry("this node has no free memory for requests").into()),
-            Err(status) => Err(Failure::http(status, "The body did not arrive completely. Send the request again.")),
+            Err(status) => Err(Failure::http(status, "The body did not arrive completely. Retry the request.")),
         }
     }
 

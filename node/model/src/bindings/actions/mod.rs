@@ -185,11 +185,13 @@ fn conflict(tools: &Node<'_>, rules: &ToolRules, new: BoundAction<'_>) -> Option
     let BoundAction { made_in, tool, action, .. } = new;
     if tools.has(made_in) {
         return Some(format!(
-            "{made_in} makes actions, so it has no other tools; remove tools.{made_in}, or name another step in made_in"
+            "{made_in} executes actions, so it has no other tools; remove tools.{made_in}, or name another step in made_in"
         ));
     }
     if rules.rule(made_in, tool).is_some() {
-        return Some(format!("another rule also makes this tool in {made_in}; join them, with a list in proposed_in"));
+        return Some(format!(
+            "another rule also executes this tool in {made_in}; join them, with a list in proposed_in"
+        ));
     }
     if let Some(message) = limits::conflict(rules, action) {
         return Some(message);
@@ -197,7 +199,7 @@ fn conflict(tools: &Node<'_>, rules: &ToolRules, new: BoundAction<'_>) -> Option
     let proposes = |step: &str| rules.actions().any(|other| other.action.proposed_in.contains(step));
     let both = action.proposed_in.iter().map(String::as_str).find(|step| rules.makes_actions(step));
     if let Some(step) = both.or(proposes(made_in).then_some(made_in)) {
-        return Some(format!("{step} would both propose and make actions; add an agent step for one of the two"));
+        return Some(format!("{step} would both propose and execute actions; add an agent step for one of the two"));
     }
     action.proposed_in.iter().find_map(|step| {
         if rules.proposal(step, tool).is_some() {

@@ -27,7 +27,7 @@ impl Reader<'_> {
                 self.warn(
                     node,
                     format!(
-                        "pages cannot show {pointer} as money until amount declares it: {}",
+                        "the web UI cannot show {pointer} as money until amount declares it: {}",
                         missing_decimals(code)
                     ),
                 );

@@ -92,7 +92,7 @@ impl Reader<'_> {
         let approvals = named.or_else(|| {
             let candidates = graph.approvals_between(proposed_in.as_deref(), made_in.as_deref());
             let lack =
-                "no approval stands between a proposing and a making agent step; add the steps that the process lacks";
+                "no approval stands between a proposing and an executing agent step; add the steps that the process lacks";
             self.only_candidate(&approving, &candidates, lack).map(|only| vec![only])
         })?;
         let all = crate::sentence::list(&approvals);
@@ -102,7 +102,7 @@ impl Reader<'_> {
             Some(vec![self.only_candidate(&proposing, &candidates, &lack)?])
         });
         let made_in = made_in.or_else(|| {
-            let lack = format!("no agent step comes after {all}; add one that makes the calls");
+            let lack = format!("no agent step comes after {all}; add one that executes the calls");
             let candidates = graph.agents(|step| approvals.iter().all(|approval| graph.is_before(approval, step)));
             self.only_candidate(&making, &candidates, &lack)
         });
@@ -204,7 +204,8 @@ impl Reader<'_> {
         let stored = context.present.bindings.rules.controls.tools.actions().filter(|old| old.tool == new.tool);
         let is_gone = |id: &&str| context.process.step_index(id).is_none() && ids(new).all(|own| own != *id);
         if let Some(id) = stored.flat_map(ids).find(is_gone) {
-            let message = format!("open runs that have the step {id} can no longer make this call; let them end first");
+            let message =
+                format!("open runs that have the step {id} can no longer execute this call; let them end first");
             self.warn(node, message);
         }
     }

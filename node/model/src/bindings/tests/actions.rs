@@ -120,8 +120,8 @@ fn steps_are_inferred_only_without_doubt() {
         ("", "", rule("approval: finance_ok, proposed_in: pay"), Err("pay does not come before finance_ok")),
         ("", "", rule("approval: finance_ok, made_in: assess"), Err("assess does not come after finance_ok")),
         ("", "", rule("proposed_in: []"), Err("must have 1 to 12 different entries")),
-        (PAY, chain, of_chain, Err("pay would both propose and make actions")),
-        ("", "", twice("pay"), Err("a/b[1]: another rule also makes this tool in pay")),
+        (PAY, chain, of_chain, Err("pay would both propose and execute actions")),
+        ("", "", twice("pay"), Err("a/b[1]: another rule also executes this tool in pay")),
         (PAY, TWO_PAYMENTS, twice("rest"), Err("assess proposes this tool by another rule too")),
         ("", "", with_tools("pay: {}"), Err("remove tools.pay")),
         ("", "", with_tools("assess: { shop/refund: {} }"), Err("remove it from tools.assess")),
@@ -216,7 +216,7 @@ fn implied_gates_count_wherever_gates_do() {
         assert_eq!(lines, [format!("the step {step}, which a rule relies on, has other instructions or outputs")]);
     }
     let (_, warnings) = read_for(&REFUND.replace("finance_ok", "ok"), &file, rule(THRESHOLD).as_bytes()).unwrap();
-    assert!(warnings.contains("open runs that have the step finance_ok can no longer make this call"), "{warnings}");
+    assert!(warnings.contains("open runs that have the step finance_ok can no longer execute this call"), "{warnings}");
 }
 
 #[test]
@@ -232,7 +232,7 @@ fn rules_of_tools_that_mislead_get_a_warning_that_points_to_actions() {
     let around = "[finance_ok, pay] }\n  - { id: finance_ok, approve: Fine?, person: lead }";
     let rows = [
         ("", "", tool("calls: 1, arguments: { amount: inputs.amount }"), Ok("")),
-        ("", "", tool(approved), Ok("a run can get to pay without finance_ok, and can then never make this call")),
+        ("", "", tool(approved), Ok("a run can get to pay without finance_ok, and can then never execute this call")),
         ("[finance_ok, pay]", "finance_ok", tool(approved), Ok("")),
         (ROUTES, BRANCHES, tool(approved).replace(gate, always), Ok("")),
         (ROUTES, BRANCHES, tool(approved), Ok("")),

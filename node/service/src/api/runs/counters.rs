@@ -99,7 +99,7 @@ impl Api {
             Ok(foreign) => foreign,
             // The claim of an action has no work to lose, but that of another call may.
             Err(reason) if !is_action => {
-                return Err(retry(&format!("the call cannot be announced, since {}", reason.cause())));
+                return Err(retry(&format!("the call's intent record cannot be written, since {}", reason.cause())));
             }
             Err(reason) if level >= FeatureLevels::STORES => vec![Obstacle::Unreachable(reason.for_agents())],
             Err(_) => vec![Obstacle::Unreachable("The store of the backup".to_owned())],

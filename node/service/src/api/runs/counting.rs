@@ -47,7 +47,7 @@ pub async fn count_before_deletion(
         }
         propose(groups, shard, pending).await?;
     }
-    Err(Unavailable("the runs are not counted for the figures yet".to_owned()))
+    Err(Unavailable("the runs are not counted for the analytics yet".to_owned()))
 }
 
 /// The runs of a refused batch are in the next one.

@@ -99,7 +99,7 @@ fn each_call_must_equal_its_approved_proposal_in_order_and_once() {
     record.without("action_proposed", "$result").assert_fault("lacks the proposal of action 2");
     let mut repeated = record.clone();
     repeated.0.push(record.0[record.find("call_begun", "")].replace(r#""call":1"#, r#""call":3"#));
-    repeated.assert_fault("made or skipped before");
+    repeated.assert_fault("executed or skipped before");
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn only_an_answer_of_a_person_allows_a_repeat_or_a_gap() {
     assert_eq!(refund.allow_as(&caller("olga")), "");
     refund.make(&refund.claim("pay"), 4, "done", "");
     let record = Record::of(&refund);
-    record.without("call_settled", "not_happened").assert_fault("made or skipped before");
+    record.without("call_settled", "not_happened").assert_fault("executed or skipped before");
     record.without("call_settled", "skip").assert_fault("before action 2 is done");
     record.replaced("call_begun", r#""calls":3"#, r#""calls":2"#).assert_fault("has 3 such actions");
 }

@@ -55,7 +55,7 @@ fn the_actions_behind_a_duplicate_are_made_without_it() {
     assert_eq!(refund.states(), ["done", "skipped", "done"]);
     let record = Record::of(&refund);
     record.without("action_skipped", "").assert_fault("before action 2 is done");
-    record.replaced("action_skipped", r#""action":2"#, r#""action":3"#).assert_fault("made or skipped before");
+    record.replaced("action_skipped", r#""action":2"#, r#""action":3"#).assert_fault("executed or skipped before");
 }
 
 #[test]

@@ -140,7 +140,7 @@ impl Api {
                 Err(refusal) => return Err(refusal),
             }
         }
-        Err(retry("another try of this call is running").into())
+        Err(retry("another attempt of this call is running").into())
     }
 
     async fn answer_take(&self, call: &Call, own: u16, reply: Reply) -> ToolResult {

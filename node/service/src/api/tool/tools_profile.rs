@@ -102,7 +102,9 @@ impl Api {
         let token = self.verify_token(call).await?;
         let mut answer = self.record_calls(call, &token, entry).await?;
         if answer.as_object().is_some_and(|fields| is_set(fields, CallReply::ESCALATED)) {
-            let message = format!("{DO_NOT_CALL}Another cluster has announced it, so a person has the step now.");
+            let message = format!(
+                "{DO_NOT_CALL}Another cluster has written an intent record for it, so a person has the step now."
+            );
             return Err(Refusal::new(Code::Conflict, message).with_issues(vec!["call_refused".to_owned()]).into());
         }
         let state = self.groups.state_with_own_writes(group_of(token.run)).await?;

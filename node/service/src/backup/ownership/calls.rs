@@ -65,7 +65,7 @@ impl CallStores for Stores {
     }
 
     fn report(&self, url: Option<&str>, error: anyhow::Error) -> BlockReason {
-        let error = format!("cannot announce a call: {}", error_text(error));
+        let error = format!("cannot write an intent record: {}", error_text(error));
         let own = self.own_url();
         let urls = match url {
             Some(url) => vec![url.to_owned()],

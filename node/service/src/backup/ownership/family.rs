@@ -172,7 +172,7 @@ impl RelatedBackups {
     fn add_unreadable(&mut self, url: &str, error: anyhow::Error) {
         self.unreadable.push(format!(
             "calls and protections may be unknown, since a store of this cluster's history fails ({}). Repair it and restore again, \
-             or accept that at the release",
+             or accept that when you end maintenance mode",
             failure(url, error)
         ));
     }

@@ -50,7 +50,7 @@ impl Stores {
         match chain.successors_of(&self.cluster).find(|id| *id != successor || !chain.can_undo(id)) {
             None => Ok(()),
             Some(id) => Err(refusal(&format!(
-                "cluster {id} is in service, and may have made calls that this cluster does not know. Keep that cluster. Or stop \
+                "cluster {id} has left maintenance mode, and may have executed calls that this cluster does not know. Keep that cluster. Or stop \
                  both, and restore this one's backup, which takes in what the other has done"
             ))),
         }

@@ -59,12 +59,12 @@ enum Objection {
     )]
     HasRun(String),
     #[error(
-        "cluster {cluster} may still run, since {address} gives no clear answer ({error}). The release would stop it. For a rehearsal, \
+        "cluster {cluster} may still run, since {address} gives no clear answer ({error}). Ending maintenance mode would stop it. For a rehearsal, \
          restore again with --copy. If it is lost or stopped, repeat the command with: --replaces {cluster}"
     )]
     Silent { cluster: String, address: String, error: String },
     #[error(
-        "it was emptied or exchanged, so calls of the old cluster could be made a second time. Bring its objects back. To accept \
+        "it was emptied or exchanged, so calls of the old cluster could be executed a second time. Bring its objects back. To accept \
          that: {ACCEPT}"
     )]
     Emptied,
@@ -171,7 +171,10 @@ async fn run_all(attempts: &mut [StoreTakeover<'_>], step: Step, history: &Histo
         why.push_str(". It also cannot take over ");
         why.push_str(&other);
     }
-    Err(Refusal::new(Code::Conflict, format!("The cluster stays held, because it cannot take over {why}.")))
+    Err(Refusal::new(
+        Code::Conflict,
+        format!("The cluster stays in maintenance mode, because it cannot take over {why}."),
+    ))
 }
 
 impl<'a> StoreTakeover<'a> {
@@ -208,7 +211,7 @@ impl<'a> StoreTakeover<'a> {
             return Err(format!("{}: {error}", self.name()));
         }
         if history.is_waived(&self.url) || (!is_in_settings && self.may_waive()) {
-            tracing::warn!(url = self.url, error = error_text(error), "the release leaves out a store");
+            tracing::warn!(url = self.url, error = error_text(error), "maintenance mode ends without a store");
             self.store = None;
             self.is_waived = true;
             return Ok(());
@@ -217,8 +220,8 @@ impl<'a> StoreTakeover<'a> {
             "Repair it, or correct the settings".to_owned()
         } else {
             format!(
-                "Let this node read and write there. For staging, restore again with --copy. If that store is gone, the calls that it \
-                 has announced can be made a second time. To accept that: {ACCEPT}"
+                "Let this node read and write there. For staging, restore again with --copy. If that store is gone, the calls whose intent \
+                 records it has can be executed a second time. To accept that: {ACCEPT}"
             )
         };
         Err(format!("{}: {}. {advice}", self.name(), error_text(error)))

@@ -20,7 +20,7 @@ const CONCURRENT_COPIES: usize = 32;
 const PART_TIME: Duration = Duration::from_secs(5);
 
 fn refusal(why: &str) -> Refusal {
-    Refusal::new(Code::Conflict, format!("The announcements cannot be moved: {why}."))
+    Refusal::new(Code::Conflict, format!("The intent records cannot be moved: {why}."))
 }
 
 impl Stores {
@@ -56,7 +56,7 @@ impl Stores {
             return Err(refusal(&blocker.to_string()));
         }
         if history.is_waived(&to) {
-            return Err(refusal(&format!("{to} is waived")));
+            return Err(refusal(&format!("{to} is overridden")));
         }
         self.ensure_own_mark().await.map_err(|reason| refusal(reason.cause()))?;
         // Without the earlier store, this cluster would not see that its takeover was undone.

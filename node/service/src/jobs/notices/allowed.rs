@@ -30,7 +30,7 @@ pub(super) fn add_to(
     let Some((_, stored)) = of_runs(state, definitions, state.at, org, &[of], READ_BYTES_MAX)?.pop() else {
         return Ok(item);
     };
-    let unreadable = |error| Fatal(format!("run {}: cannot read the actions for a notice: {error}", id.run));
+    let unreadable = |error| Fatal(format!("run {}: cannot read the actions for a notification: {error}", id.run));
     let actions = view::actions::read(&stored).map_err(unreadable)?;
     let allowed = Allowed::of(&actions, format);
     if allowed.is_empty() {

@@ -10,14 +10,14 @@ pub(super) fn sentences(offer: &Offer) -> Vec<String> {
     } else if offer.has_stopped_call() {
         "allow the call"
     } else if offer.return_makes_calls() {
-        "let the agents make its open calls"
+        "let the agents execute its open calls"
     } else {
         "return the step with a note"
     };
     let choices = [
         (Answer::Return, returning),
         (Answer::Skip, "skip the action"),
-        (Answer::MadeByHand, "record the action as made by hand"),
+        (Answer::MadeByHand, "record the action as executed by hand"),
         (Answer::Complete, "complete it yourself"),
     ];
     let is_listed = |answer| offer.has(answer) || (!is_assignee && offer.refusal(answer).is_some());

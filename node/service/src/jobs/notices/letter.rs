@@ -99,7 +99,7 @@ pub(super) fn write_letter(
         (0, _) => format!("{} work items are reassigned to others", items.len() + more),
         _ => subject(&items[..usize::min(asked, ITEMS_MAX)], usize::saturating_sub(asked, ITEMS_MAX), is_reminder),
     };
-    let failed = |error| Fatal(format!("cannot write a notice: {error}"));
+    let failed = |error| Fatal(format!("cannot write a notification: {error}"));
     let text = PlainText { items: &items, more, public_url }.render().map_err(failed)?;
     let html = Html { items: &items, more, public_url }.render().map_err(failed)?;
     Ok(Some(Letter { subject, text, html, items, more }))
@@ -154,7 +154,7 @@ fn item(
     let Some((item, due)) = found else { return Ok(None) };
     let definition = definitions.get(state, org, process, view.run.version)?;
     let step = definition.process.step_index(step);
-    let step = step.ok_or_else(|| Fatal(format!("run {run}: a notice about an unknown step")))?;
+    let step = step.ok_or_else(|| Fatal(format!("run {run}: a notification about an unknown step")))?;
     let is_escalated = item.is_some_and(WorkItem::is_escalated);
     let due = due.as_deref().and_then(Timestamp::parse);
     let path = item.map_or(String::new(), |item| format!("/items/{}", item.id));
@@ -288,5 +288,5 @@ fn moment(at: Timestamp, zone: &TimeZone) -> String {
 }
 
 fn unreadable(notice: &Notification, error: &impl std::fmt::Display) -> Fatal {
-    Fatal(format!("run {}: cannot read the data for a notice: {error}", notice.run))
+    Fatal(format!("run {}: cannot read the data for a notification: {error}", notice.run))
 }

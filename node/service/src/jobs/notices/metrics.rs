@@ -25,8 +25,8 @@ impl Collector for NoticeMetrics {
             ("notice_messages_sent", "Messages to people that the mail server or channel accepted", &self.sent),
             ("notice_messages_failed", "Failed attempts to send a message to people", &self.failed),
             ("notice_messages_abandoned", "Messages to people that a receiver refused for good", &self.abandoned),
-            ("notices_dropped", "Notices only written to the log because too many waited", &self.dropped),
-            ("notices_without_receiver", "Notices that nobody gets", &self.no_receiver),
+            ("notices_dropped", "Notifications only written to the log because too many waited", &self.dropped),
+            ("notices_without_receiver", "Notifications that nobody gets", &self.no_receiver),
         ];
         for (name, help, metric) in metrics {
             metric.encode(encoder.encode_descriptor(name, help, None, metric.metric_type())?)?;

@@ -234,7 +234,7 @@ impl<'a> Notices<'a> {
             self.waiting.keys().filter(|n| !changes.delivered.contains(n)).take(excess).copied().collect();
         for sequence in dropped {
             let Notification { kind, org, run, step, .. } = &self.waiting[&sequence];
-            tracing::error!(kind, org, %run, step, "too many notices wait; nobody else is told of this one");
+            tracing::error!(kind, org, %run, step, "too many notifications wait; nobody else is told of this one");
             self.context.metrics.dropped.inc();
             changes.delivered.insert(sequence);
         }

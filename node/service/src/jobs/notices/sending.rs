@@ -167,7 +167,7 @@ impl Notices<'_> {
                     || (error.is_refusal() && message.at.plus(GIVE_UP_AFTER) <= now);
                 metrics.abandoned.inc_by(gives_up.into());
                 let address = if is_mail { receiver.address.clone() } else { self.describe_channel(&receiver) };
-                tracing::warn!(self.shard, address, %error, gives_up, "cannot send a notice");
+                tracing::warn!(self.shard, address, %error, gives_up, "cannot send a notification");
                 let (at, backoff) = self.retries.entry(receiver.clone()).or_insert((Instant::now(), BACKOFF));
                 let delay = if error.is_refusal() { RETRY_MAX } else { backoff.next_delay() };
                 *at = Instant::now() + delay.max(error.retry_after());

@@ -96,7 +96,7 @@ pub(super) fn add_to(
     };
     let (more, is_alone) = (items.len().saturating_sub(UPDATES_MAX), work.is_none());
     items.truncate(UPDATES_MAX);
-    let failed = |error| Fatal(format!("cannot write a notice: {error}"));
+    let failed = |error| Fatal(format!("cannot write a notification: {error}"));
     let text = PlainText { items: &items, more, public_url, is_alone }.render().map_err(failed)?;
     let html = Html { items: &items, more, public_url, is_alone }.render().map_err(failed)?;
     let Some(mut letter) = work else { return Ok(Some(Letter { subject, text, html, items, more: 0 })) };
@@ -122,7 +122,7 @@ fn item(
     let Some((_, row)) = search::run(state, definitions, &notice.org, notice.run, None, state.at)?.rows.pop() else {
         return Ok(None);
     };
-    let unreadable = |error| Fatal(format!("run {}: cannot read the data for a notice: {error}", notice.run));
+    let unreadable = |error| Fatal(format!("run {}: cannot read the data for a notification: {error}", notice.run));
     let run: FoundRun = view::read(&row.item).map_err(unreadable)?;
     let details = NoticeDetails::of(&notice.details);
     let mut note = details.reason.map(|reason| format!("{}: {reason}", details.by.unwrap_or_default()));
@@ -147,7 +147,7 @@ fn item(
             } else {
                 (
                     "An approval stays with an absent person",
-                    "The absent person or the deputy is excluded from it, or a group would read a restricted run.",
+                    "The absent person or the delegate is excluded from it, or a group would read a restricted run.",
                 )
             };
             note = Some(format!("{}: {why} Reassign it to somebody else.", titles.step(&notice.step)));

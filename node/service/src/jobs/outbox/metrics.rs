@@ -15,11 +15,11 @@ pub struct OutboxMetrics {
 impl Collector for OutboxMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder) -> Result<(), std::fmt::Error> {
         let metrics: [(&str, &str, &dyn EncodeMetric); 3] = [
-            ("notifications_sent", "Notifications that the receiver accepted", &self.sent),
-            ("notifications_failed", "Failed attempts to send a notification", &self.failed),
+            ("notifications_sent", "Operator alerts that the receiver accepted", &self.sent),
+            ("notifications_failed", "Failed attempts to send an operator alert", &self.failed),
             (
                 "notifications_dropped",
-                "Notifications only written to the log because the outbox was full",
+                "Operator alerts only written to the log because the outbox was full",
                 &self.dropped,
             ),
         ];

@@ -77,7 +77,7 @@ impl Queue for Notifications<'_> {
 
     async fn post(&self, _: u64, (id, notification): &Self::Message) -> Result<(), WebhookError> {
         if !ServiceState::read(self.groups).map_err(WebhookError::NoResponse)?.may_send(NOTIFICATIONS) {
-            tracing::info!(id, kind = notification.kind, "this cluster is a copy, so a notification is only logged");
+            tracing::info!(id, kind = notification.kind, "this cluster is a copy, so an operator alert is only logged");
             return Ok(());
         }
         self.destination.get().send(id, notification).await.map_err(WebhookError::for_log)
@@ -87,7 +87,7 @@ impl Queue for Notifications<'_> {
         self.metrics.sent.inc_by(sent.len() as u64);
         self.metrics.failed.inc_by(failed.len() as u64);
         if let Some((_, error)) = failed.last() {
-            tracing::warn!(?self.shard, failed = failed.len(), error, "cannot send notifications; trying again later");
+            tracing::warn!(?self.shard, failed = failed.len(), error, "cannot send operator alerts; trying again later");
         }
         if sent.is_empty() { Ok(()) } else { self.remove(sent).await }
     }
@@ -97,7 +97,7 @@ impl Queue for Notifications<'_> {
         for (sequence, (id, Notification { kind, at, org, run, process, step, groups, .. })) in messages {
             tracing::error!(
                 id, kind, %at, org, %run, process, step, ?groups,
-                "the outbox is full; this notification is not sent"
+                "the outbox is full; this operator alert is not sent"
             );
             self.metrics.dropped.inc();
             sequences.push(sequence);

@@ -17,7 +17,7 @@ pub struct RetentionMetrics {
 impl Collector for RetentionMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder) -> Result<(), std::fmt::Error> {
         let metrics: [(&str, &str, &dyn EncodeMetric); 4] = [
-            ("held", "Whether the cluster waits for its release after a restore or a recovery", &self.held),
+            ("held", "Whether the cluster is in maintenance mode after a restore or a recovery", &self.held),
             ("retention_paused", "Whether deletion is paused until an operator resumes it", &self.paused),
             ("runs_deleted", "Runs deleted after their retention time", &self.deleted),
             (

@@ -44,7 +44,7 @@ pub fn explain(catalog: &dyn Read) -> Result<Option<String>, Fatal> {
             "because the clock jumped from {from} to {to}, or the cluster did not run in between. Check the clocks of all nodes"
         ),
         Some(Pause::Operator { at, by, reason }) => {
-            format!("by {by} since {at}: {reason:?}. Wait until this is settled")
+            format!("by {by} since {at}: {reason:?}. Wait until this is resolved")
         }
     };
     Ok(Some(format!("Deletion is paused {why}, and then run: quorate retention resume")))

@@ -117,7 +117,7 @@ fn whoever_allows_a_call_below_the_threshold_has_seen_its_arguments() {
     assert_has(&text(&run.item(), "text"), r#"Action 1: shop/refund {"amount":48,"to":"DE99"}"#);
     let mail = letter_to(&server, &run.run, "ops@example.com").unwrap().text;
     assert!(
-        mail.contains("DE99") && mail.contains("You can allow the call, record the action as made by hand,"),
+        mail.contains("DE99") && mail.contains("You can allow the call, record the action as executed by hand,"),
         "{mail}"
     );
 

@@ -163,7 +163,7 @@ async fn giving_up_later_writes_does_not_waive_a_store_that_fails_just_then() {
     let new = world.restore("b", NEW).await;
     new.stores.ask_at_start().await.unwrap();
     new.set(OLD, Behaviour::Throttled);
-    assert_refused(new.release(TakeoverConsent::DataLoss).await, "can be made a second time");
+    assert_refused(new.release(TakeoverConsent::DataLoss).await, "can be executed a second time");
     new.release(TakeoverConsent::DataLoss).await.unwrap();
 }
 

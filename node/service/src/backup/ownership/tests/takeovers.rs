@@ -102,7 +102,9 @@ async fn a_call_or_an_hour_makes_a_takeover_final() {
             tokio::time::advance(Duration::from_hours(1)).await;
             sleep(ROUND).await;
         }
-        assert!(production.stores.reclaim(false).await.unwrap_err().message.contains("cluster b is in service"));
+        assert!(
+            production.stores.reclaim(false).await.unwrap_err().message.contains("cluster b has left maintenance mode")
+        );
         assert!(rehearsal.acts() && !production.acts());
     }
 }
