@@ -52,6 +52,20 @@ pub(crate) fn with_values(text: &str, values: Values<'_>) -> String {
     to_html(events)
 }
 
+/// A plain sentence about a rule, as safe HTML in which its amounts and other numbers stand out.
+pub(crate) fn with_bold_numbers(sentence: &str) -> String {
+    // The spaces inside an amount do not break, so an amount is one word.
+    let events = sentence.split_inclusive(' ').flat_map(|word| {
+        let number = word.trim_end_matches([' ', ',', '.']);
+        if !number.contains(|c: char| c.is_ascii_digit()) || number.contains(char::is_lowercase) {
+            return vec![Event::Text(word.into())];
+        }
+        let rest = Event::Text(word[number.len()..].into());
+        vec![Event::Start(Tag::Strong), Event::Text(number.into()), Event::End(TagEnd::Strong), rest]
+    });
+    to_html(events.collect())
+}
+
 /// What an agent wrote, in a section of a page. Its lines stay, and no link hides where it leads.
 pub(crate) fn report(text: &str) -> String {
     let (mut events, mut addresses) = (Vec::new(), Vec::<Option<String>>::new());
@@ -178,6 +192,14 @@ fn is_web_or_mail(url: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn numbers_stand_out_and_the_rest_stays_text() {
+        assert_eq!(
+            with_bold_numbers("s3/put *needs* <b> above €1,000.00, or JPY\u{a0}500, or <1>."),
+            "s3/put *needs* &lt;b&gt; above <strong>€1,000.00</strong>, or <strong>JPY\u{a0}500</strong>, or <strong>&lt;1&gt;</strong>."
+        );
+    }
 
     #[test]
     fn text_is_shown_with_its_structure() {

@@ -117,7 +117,11 @@ pub(super) fn sentences(Access { starters, owners, readers, agents }: &Access, t
             }
             None => "Everybody can read all runs.".to_owned(),
         },
-        format!("Besides the operators, the process is owned by {}.", people(owners)),
+        if owners.is_empty() {
+            "Only the operators own the process.".to_owned()
+        } else {
+            format!("Besides the operators, the process is owned by {}.", people(owners))
+        },
     ];
     for (step, agents) in agents {
         let step = if step == "*" { "Each step for agents without its own list".to_owned() } else { titles.step(step) };

@@ -13,10 +13,13 @@ use crate::view::shown::AnyFormat;
 /// One sentence for each rule that the forms of owners can change. The format has the titles.
 pub fn all(bindings: &Bindings, format: AnyFormat<'_>) -> Vec<String> {
     let rules = &bindings.rules;
-    let gates = rules.controls.gates.iter().flat_map(|(step, needs)| needs.iter().map(|need| gate(step, need, format)));
     let schedules = bindings.schedules.iter().map(|(name, times)| schedule(name, times, format));
     let people = [rights(rules, format.titles()), approvals(rules, format.titles())].concat();
-    [people, actions(&rules.controls.tools, format), gates.collect(), schedules.collect()].concat()
+    [people, actions(&rules.controls.tools, format), gates(rules, format), schedules.collect()].concat()
+}
+
+pub fn gates(rules: &RunRules, format: AnyFormat<'_>) -> Vec<String> {
+    rules.controls.gates.iter().flat_map(|(step, needs)| needs.iter().map(|need| gate(step, need, format))).collect()
 }
 
 pub fn rights(rules: &RunRules, titles: &Titles) -> Vec<String> {

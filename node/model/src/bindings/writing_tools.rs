@@ -1,4 +1,4 @@
-//! Which tools can write in which steps, and who approves their calls.
+//! Which tools can write in which steps, and who approves their calls, and up to which amounts.
 
 use agentprocess::map::Notes;
 use agentprocess::{Process, Target};
@@ -7,10 +7,11 @@ use quorate_proto::controls::Controls;
 use quorate_proto::tiers::Tier;
 use quorate_proto::tools::Approved;
 
-use super::actions::sentences::threshold;
+use super::actions::limit_sentences;
+use super::actions::sentences::{requirement, threshold};
 use super::gates;
 use super::versions::agent_steps;
-use crate::sentence::{leads_to, list};
+use crate::sentence::{leads_to, list, quantity};
 use crate::view::instruction::in_utc;
 use crate::view::shown::{AnyFormat, FormatWithTitles};
 
@@ -32,6 +33,10 @@ pub struct WritingTool {
     pub tool: String,
     /// Sentences that say who approves the tool's calls.
     pub approvers: Vec<String>,
+    /// What the calls of a run must fulfil, as clauses that follow “only if”.
+    pub conditions: Vec<String>,
+    /// The name and the sentence of each limit across runs.
+    pub limits: Vec<(String, String)>,
 }
 
 /// [`WritingTools::unapproved`] for commands and programs.
@@ -68,11 +73,14 @@ impl WritingTools {
                 };
                 let needs = controls.gates.get(step).into_iter().flatten();
                 approvers.extend(needs.map(|need| gates::sentence(step, need, format)));
+                let calls = rule.calls.map(|max| format!("the run has at most {}", quantity(u64::from(max), "call")));
                 all.tools.push(WritingTool {
                     step: step.to_owned(),
                     step_title: step_title.clone(),
                     tool: tool.clone(),
                     approvers,
+                    conditions: rule.action().into_iter().flat_map(|it| conditions(it, format)).chain(calls).collect(),
+                    limits: rule.action().map(|action| limits(action, format)).unwrap_or_default(),
                 });
             }
             if !unapproved.is_empty() {
@@ -119,6 +127,14 @@ fn of_action(process: &Process, action: &ActionRule, format: AnyFormat<'_>) -> V
         (!action.reads_if.0.is_empty()).then_some("A call that the rule counts as reading needs no approval."),
     ];
     action.tiers().map(sentence).chain(exceptions.into_iter().flatten().map(str::to_owned)).collect()
+}
+
+fn conditions(action: &ActionRule, format: AnyFormat<'_>) -> Vec<String> {
+    action.require.0.iter().map(|check| requirement(action, check, format)).collect()
+}
+
+fn limits(action: &ActionRule, format: AnyFormat<'_>) -> Vec<(String, String)> {
+    action.limits.iter().map(|(name, limit)| (name.clone(), limit_sentences::sentence(action, limit, format))).collect()
 }
 
 fn of_tool(process: &Process, approved: &Approved, format: AnyFormat<'_>) -> String {

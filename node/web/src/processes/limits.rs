@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::{Form, Path, State};
 use axum::response::Redirect;
-use quorate_model::admin::ActionLimits;
+use quorate_model::admin::{ActionLimit, ActionLimits};
 use quorate_proto::tools::ToolRules;
 use serde_json::json;
 
@@ -33,6 +33,11 @@ impl Limits {
         }
         let used = web.operations.action_limits(&visitor.inspector().await?, process, &visitor.clock).await?;
         Ok(Self { used, request: visitor.owns(process).then(new_request) })
+    }
+
+    /// Groups the counts by limit. A limit has one count for each currency.
+    pub(super) fn by_name(&self) -> Vec<&[ActionLimit]> {
+        self.used.items.chunk_by(|one, next| one.name == next.name).collect()
     }
 }
 

@@ -11,7 +11,7 @@ use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use quorate_model::admin::{Applied, BindingsQuery};
-use quorate_model::bindings::{sentences, thresholds};
+use quorate_model::bindings::{WritingTools, sentences, thresholds};
 use quorate_proto::bindings::Bindings;
 use quorate_proto::condition::Relation;
 use quorate_proto::released_texts::next_times;
@@ -20,7 +20,7 @@ use quorate_statemachine::catalog::read::VersionRow;
 use serde_json::json;
 
 use super::rule_forms::{self, ComparableField};
-use super::{Head, new_request};
+use super::{Head, new_request, writing_tools};
 use crate::Web;
 use crate::error::PageError;
 use crate::form::{self, Field, FormData};
@@ -47,6 +47,8 @@ struct Page {
     revision: String,
     rights: Vec<String>,
     four_eyes: Vec<String>,
+    writes: WritingTools,
+    /// All sentences of each rule for actions, also of those that only older versions use.
     actions: Vec<Vec<String>>,
     /// The numbers in the conditions and limits of actions.
     thresholds: Choices,
@@ -126,6 +128,7 @@ impl Page {
             revision: present.revision(),
             rights: sentences::rights(&bindings.rules, titles),
             four_eyes: sentences::approvals(&bindings.rules, titles),
+            writes: writing_tools(process, &bindings.rules.controls, visitor),
             actions: sentences::action_lists(&bindings.rules.controls.tools, clock),
             thresholds: thresholds(&bindings.rules.controls.tools, clock)
                 .into_iter()

@@ -1,4 +1,4 @@
-//! One process: its map, its steps as text, who does what, and the text of its authors.
+//! One process: what it may do, who approves and does what, its map, its steps as text, and the text of its authors.
 
 use std::sync::Arc;
 
@@ -8,10 +8,9 @@ use askama::Template;
 use axum::extract::{Form, Path, Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use quorate_model::admin::GroupList;
-use quorate_model::bindings::WritingTools;
+use quorate_model::bindings::{WritingTools, sentences};
 use quorate_proto::titles::Titles;
 use quorate_raft::blocker::BlockReason;
-use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use serde::Deserialize;
 use serde_json::json;
@@ -44,6 +43,8 @@ struct ProcessPage {
     maps: Maps,
     /// The tools that write, shown to those who may read the bindings.
     writes: Option<WritingTools>,
+    /// The gates, and who may not approve. They are shown to those who may read the bindings.
+    approval_rules: Vec<String>,
     steps: Vec<StepText>,
     limits: Limits,
     schedules: Schedules,
@@ -92,7 +93,8 @@ pub(super) async fn show(
         None
     };
     let schedules = Schedules::read(&web, &visitor, &name).await?;
-    let controls = web.api.bindings(&visitor.caller.org, &name).await?.rules.controls;
+    let rules = web.api.bindings(&visitor.caller.org, &name).await?.rules;
+    let controls = &rules.controls;
     let limits = Limits::read(&web, &visitor, &name, &controls.tools).await?;
     let process = &row.process;
     let source = read::source(&catalog, &visitor.caller.org, &name, row.number).map_err(|fatal| damaged(&fatal))?;
@@ -103,13 +105,16 @@ pub(super) async fn show(
         let group = row.roles.get(role).cloned().unwrap_or_default();
         (visitor.clock.titles.role(role), group)
     });
-    let writes = visitor.inspects(&name).then(|| writing_tools(process, &controls, &visitor));
+    let writes = visitor.inspects(&name).then(|| writing_tools(process, controls, &visitor));
+    let approval_rules =
+        [sentences::gates(&rules, &visitor.clock), sentences::approvals(&rules, &visitor.clock.titles)];
     Ok(html(&ProcessPage {
         frame: visitor.frame(&visitor.clock.titles.process(&name), Section::Processes),
-        process: Head::read(&web, &row, &visitor, "").await?,
+        process: Head::new(&row, &rules.access, &visitor, ""),
         latest,
-        maps: Maps::new(process, None, &controls, &visitor.clock.titles, writes.as_ref()),
+        maps: Maps::new(process, None, controls, &visitor.clock.titles, writes.as_ref()),
         writes,
+        approval_rules: if visitor.inspects(&name) { approval_rules.concat() } else { Vec::new() },
         steps: steps(process, &workflows, &visitor.clock.titles),
         limits,
         schedules,
@@ -118,13 +123,18 @@ pub(super) async fn show(
         roles: roles.collect(),
         escalations: row.escalations.clone(),
         has_agents: process.steps.iter().any(|step| step.kind_name() == "agent"),
-        has_named_agents: bindings::rules(&catalog, &visitor.caller.org, &name)?
-            .is_some_and(|row| !row.rules.access.agents.is_empty()),
+        has_named_agents: !rules.access.agents.is_empty(),
         systems: process.systems.clone(),
         profiles,
         body: prose::body(&row.body, 3),
         manage,
     }))
+}
+
+impl ProcessPage {
+    fn approvals(&self) -> Vec<&StepText> {
+        self.steps.iter().filter(|step| step.is_approval).collect()
+    }
 }
 
 impl OwnerActions {

@@ -16,6 +16,7 @@ pub(super) struct StepText {
     pub(super) title: String,
     pub(super) who_class: &'static str,
     pub(super) who: String,
+    pub(super) is_approval: bool,
     pub(super) due: Option<String>,
     /// What the server does. Empty if a person or an agent does the step.
     pub(super) server_does: String,
@@ -62,6 +63,7 @@ fn step_text(process: &Process, titles: &Titles, workflows: &Workflows, index: u
         title: titles.step(&step.id),
         who_class,
         who,
+        is_approval: step.kind_name() == "approve",
         due: due(step).map(words::span),
         server_does: server_does(process, titles, step),
         instructions: step.text().map(|text| prose(text, 4)).unwrap_or_default(),

@@ -121,11 +121,11 @@ async function rulesStayWithTheirSteps(page, screenshots) {
   await page.getByRole("button", { name: "Restore my text" }).click();
   await inspect(page, "editor-rules", screenshots);
   await press(page, "Continue to publish");
-  await page.getByText("at most €300.00").waitFor();
+  await page.locator(".writing-tool", { hasText: "at most €300.00" }).waitFor();
   await inspect(page, "draft-rules", screenshots);
   await page.locator("input[name^='role']").fill("g_finance");
   await press(page, "Publish version 1");
-  await page.getByRole("row", { name: /shop\/refund Each call needs/ }).waitFor();
+  await page.locator(".writing-tool", { hasText: /shop\/refund.*Each call needs/s }).waitFor();
 }
 
 /**

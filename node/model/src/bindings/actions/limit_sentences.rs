@@ -30,7 +30,7 @@ pub(super) fn period(limit: &Limit) -> Option<String> {
 }
 
 /// Describes a limit, such as “All runs together have at most €2,000.00 in 1 day without approval. Above that, a person decides.”
-pub(super) fn sentence(rule: &ActionRule, limit: &Limit, format: AnyFormat<'_>) -> String {
+pub fn sentence(rule: &ActionRule, limit: &Limit, format: AnyFormat<'_>) -> String {
     let title = |place: &String| {
         let shown = rule.show.get(place).and_then(|show| show.title.clone());
         shown.unwrap_or_else(|| place.rsplit(['/', '.']).next().unwrap_or_default().to_owned())

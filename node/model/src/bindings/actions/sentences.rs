@@ -75,7 +75,7 @@ pub(super) fn reason(rule: &ActionRule, check: &Check, format: AnyFormat<'_>) ->
     comparison(rule, check, &[Relation::Above, Relation::AtLeast], format)
 }
 
-pub(super) fn requirement(rule: &ActionRule, check: &Check, format: AnyFormat<'_>) -> String {
+pub fn requirement(rule: &ActionRule, check: &Check, format: AnyFormat<'_>) -> String {
     comparison(rule, check, &[Relation::AtMost, Relation::Below], format)
 }
 

@@ -22,7 +22,11 @@ async fn a_process_is_shown_as_map_and_text() {
         &page,
         &[
             "<h1>Supplier onboarding</h1>",
-            "<svg",
+            "Who approves",
+            "Finance approver</strong>",
+            "g_finance",
+            "sanctions-screening",
+            "Map of the process",
             "id=\"step-check_vendor\"",
             "Search the OFAC and EU sanctions lists",
             "Yes or no",
@@ -31,8 +35,6 @@ async fn a_process_is_shown_as_map_and_text() {
             "<a href=\"#step-decline\">the run ends as declined</a>",
             "Finance approver</span> due in 2 days",
             "Rejected: <a href=\"#step-check_vendor\">back to Check vendor, with the note</a>",
-            "g_finance",
-            "sanctions-screening",
             "<h3>Purpose and completion</h3>",
             "<code>onboarded</code>",
         ],
@@ -113,7 +115,7 @@ async fn a_workflow_is_shown_as_text_and_its_changes_are_named() {
     assert_in_order(&browser.show(Operator, "/drafts/supplier-screening").await, &["the workflow has changed"]);
     browser.server.publish("supplier-screening", json!({})).await;
     let page = browser.show(Person, "/processes/supplier-screening").await;
-    assert_in_order(&page, &["Workflow screen", "<dt>start</dt>", "kind: manual", "marquee", "workflow-1"]);
+    assert_in_order(&page, &["workflow-1", "Workflow screen", "<dt>start</dt>", "kind: manual", "marquee"]);
     assert!(!page.contains("<marquee"));
     assert_in_order(
         &browser.show(Person, "/processes/supplier-screening/versions").await,
