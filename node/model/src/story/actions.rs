@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_proto::views::CallEvent;
+use quorate_proto::views::{CallDisplay, CallEvent};
 
 use super::Entry;
 use crate::sentence::quantity;
@@ -27,9 +27,12 @@ impl TryActions {
     pub(super) fn propose(&mut self, entry: &mut Entry, call: &CallEvent, format: AnyFormat<'_>) {
         self.proposed += 1;
         if self.proposed <= NAMED_MAX {
-            let headline =
-                tool_calls::headline(call, format).map(|headline| format!(": {headline}")).unwrap_or_default();
-            entry.line(PROPOSED, call_text(call) + &headline);
+            let mut text = call_text(call);
+            if let Some(headline) = tool_calls::headline(call, format) {
+                text = format!("{text}: {headline}");
+                entry.plain_lines.insert(text.clone(), format!("{PROPOSED}: {headline}"));
+            }
+            entry.line(PROPOSED, text);
         }
     }
 
@@ -58,6 +61,8 @@ pub(super) struct RunActions {
     pub(super) fixed: BTreeMap<String, Vec<u64>>,
     /// The numbers of the actions that each open approval shows, by its id.
     pub(super) shown: BTreeMap<String, Vec<u64>>,
+    /// How each action is shown, by its number. Only the event of its proposal has that.
+    pub(super) displays: BTreeMap<u64, CallDisplay>,
 }
 
 impl RunActions {

@@ -1,5 +1,7 @@
 //! One act in a run with its facts, and the words for it.
 
+use std::collections::BTreeMap;
+
 use agentprocess::json::Object;
 use quorate_proto::titles::Titles;
 
@@ -20,6 +22,9 @@ pub struct Entry {
     /// Who acted, or `None` for the server.
     pub by: Option<Actor>,
     pub facts: Vec<Fact>,
+    /// Plain words for the lines with the raw arguments of an action, by their text, such as “Executed: Refund €48.00”.
+    /// They come from the `headline` of the action's rule.
+    pub plain_lines: BTreeMap<String, String>,
     /// Whether a rejection or an amendment has made this result or approval void.
     pub is_superseded: bool,
 }
@@ -135,6 +140,13 @@ impl Act {
 
     pub fn is_unfinished_try(&self) -> bool {
         matches!(self, Self::TimedOut | Self::GivenBack | Self::Interrupted)
+    }
+
+    /// Whether a person has decided about a step, a call or the run.
+    pub fn is_decision(&self) -> bool {
+        matches!(self, Self::Approved | Self::Rejected | Self::Failed | Self::Returned | Self::Cancelled)
+            || matches!(self, Self::ActionCorrected | Self::ActionsLeftOut | Self::ActionSkipped | Self::MadeByHand)
+            || matches!(self, Self::AllowedFirst | Self::CallSettled | Self::CallFreed | Self::SecondEffect)
     }
 
     pub(super) fn completes_step(&self) -> bool {

@@ -1,4 +1,4 @@
-//! One run: who is to act, its inputs, map and story.
+//! One run: who is to act, what was asked, decided and done, and its timeline and map.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ use super::timeline::{Row, instructions, rows};
 use super::{name, new_request};
 use crate::actions::CallList;
 use crate::lists::group_name;
-use crate::story::{LabeledValue, Reader, cited_files};
+use crate::story::{Entry, LabeledValue, Reader, cited_files};
 use crate::visible::visible_html;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
@@ -76,6 +76,7 @@ struct RunPage {
     events: Events,
     /// SVG, which escapes its texts itself. None if the process is unknown.
     maps: Vec<String>,
+    decisions: Vec<Entry>,
     timeline: Vec<Row>,
     /// Whether the timeline has all that happened.
     is_complete: bool,
@@ -155,6 +156,8 @@ async fn show(
     let files = web.api.file_infos(&caller.org, &cited_files(&story)).await?;
     let reader = Reader { view: &view, process, clock, files: &files, names: &names, tables: 0.into() };
     let timeline = rows(&reader, &story);
+    // A page of earlier changes lacks the later decisions, so it lists none.
+    let decided = if choice.before.is_none() { story.entries.as_slice() } else { &[] };
     let mut moves = moves(&found, caller, visitor.owns(&found.process), &visitor.clock);
     for next in &mut moves {
         next.who.use_name(&names);
@@ -189,6 +192,7 @@ async fn show(
         moves,
         events: Events::new(&found, process, &visitor, &names),
         maps,
+        decisions: decided.iter().filter_map(|entry| reader.decision(entry)).collect(),
         timeline,
         other_steps: steps.map(|step| step.id.clone()).collect(),
         earlier: journal.next,

@@ -170,7 +170,15 @@ async fn a_run_shows_who_is_to_act_and_what_happened() {
     let page = browser.show(Person, &format!("/runs/{run}")).await;
     assert_in_order(
         &page,
-        &["<h1>Northwind Paper</h1>", "Who is to act", "Active", "Check vendor", "agent-1", "<svg", "Timeline"],
+        &[
+            "<h1>Northwind Paper</h1>",
+            "Who is to act",
+            "Active",
+            "Check vendor",
+            "agent-1",
+            "Timeline",
+            "Map of the run",
+        ],
     );
     let link = "https://example.com/<i>";
     let report =

@@ -25,6 +25,9 @@ const BY_AGENT: &str = "in the agent’s words";
 const FOLDED: [&str; 7] =
     ["Attempted", "Claimed", "Assigned to", "Next", "Proposed", "Final proposal", "Shown for approval"];
 
+/// The labels of the lines that the timeline shows only with its details, besides those of [`FOLDED`] that are no proposals.
+const BOOKKEEPING: [&str; 3] = ["Decided about", "Read", "Receipt issued"];
+
 /// Shows the story and the data of one run.
 pub(crate) struct Reader<'a> {
     pub(crate) view: &'a RunView,
@@ -60,6 +63,10 @@ enum Block {
     Note(String, String),
     /// Short facts, side by side.
     Lines(Vec<(&'static str, String)>),
+    /// Short facts that the timeline shows only with its details.
+    Bookkeeping(Vec<(&'static str, String)>),
+    /// An action in the words of its rule.
+    Action(String),
     Warning(&'static str, String),
     Hash(&'static str, String),
     Values(Vec<LabeledValue>),
@@ -101,6 +108,39 @@ impl Reader<'_> {
             entry.blocks.insert(position, Block::Caption(format!("Output, {BY_AGENT}")));
         }
         entry
+    }
+
+    /// Renders an entry for the timeline: with its actions in plain words, and with the bookkeeping marked.
+    pub(crate) fn in_timeline(&self, told: &story::Entry) -> Entry {
+        let is_bookkeeping = |(label, text): &(&str, String)| {
+            let is_folded = FOLDED.contains(label) && *label != story::PROPOSED;
+            is_folded || BOOKKEEPING.contains(label) || told.plain_lines.contains_key(text)
+        };
+        let mut entry = self.entry(told);
+        for block in std::mem::take(&mut entry.blocks) {
+            let Block::Lines(lines) = block else {
+                entry.blocks.push(block);
+                continue;
+            };
+            for part in lines.chunk_by(|one, next| is_bookkeeping(one) == is_bookkeeping(next)) {
+                let plain = part.iter().filter_map(|(_, text)| told.plain_lines.get(text).cloned());
+                entry.blocks.extend(plain.map(Block::Action));
+                let kind = if is_bookkeeping(&part[0]) { Block::Bookkeeping } else { Block::Lines };
+                entry.blocks.push(kind(part.to_vec()));
+            }
+        }
+        entry
+    }
+
+    /// Renders a person's decision with its note, or only the warnings of another entry. `None` if it has neither.
+    pub(crate) fn decision(&self, told: &story::Entry) -> Option<Entry> {
+        let has_warning = told.facts.iter().any(|fact| matches!(fact, Fact::Warning { .. }));
+        let mut entry = (told.act.is_decision() || has_warning).then(|| self.in_timeline(told))?;
+        entry.blocks.retain(|block| {
+            matches!(block, Block::Warning(..))
+                || (told.act.is_decision() && matches!(block, Block::Note(..) | Block::Lines(_)))
+        });
+        Some(entry)
     }
 
     pub(crate) fn entry(&self, entry: &story::Entry) -> Entry {

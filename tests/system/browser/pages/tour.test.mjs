@@ -69,9 +69,13 @@ async function tour() {
   for (const text of ["Refused call", "€4,800.00"]) await seeWithoutScrolling(text);
   await check("tour-record");
   await page.setViewportSize({ width: 1100, height: 1012 });
-  const { x, y } = await page.getByRole("heading", { name: "Timeline" }).boundingBox();
-  const clip = { x: x + 265, y: y + await page.evaluate(() => scrollY) + 45, width: 805, height: 570 };
+  const { x, y, width, height } = await page.locator(".story").boundingBox();
+  const clip = { x, y: y + await page.evaluate(() => scrollY) - 8, width, height };
   await page.screenshot({ path: `${screenshots}/refused.png`, fullPage: true, clip });
+  await see("Executed: Refund €48.00");
+  assert(await page.getByText(/^Attempted: /).isHidden());
+  await page.getByText("Show all details").click();
+  await see("Attempted: ");
   const seconds = Math.round((Date.now() - start) / 1000);
   assert(seconds < 120, `the tour took ${seconds} s`);
   console.log(`ok: the tour, with and without a rejection, in ${seconds} s`);

@@ -103,6 +103,7 @@ impl Wording<'_> {
             act,
             by,
             facts: Vec::new(),
+            plain_lines: BTreeMap::new(),
             is_superseded: false,
         }
     }
@@ -134,6 +135,8 @@ struct OpenClaim {
     has_called_tools: bool,
     /// The numbers of the calls that it has made, or knows to be done.
     calls: Vec<u64>,
+    /// The headlines of its calls, by their number.
+    headlines: BTreeMap<u64, String>,
     actions: TryActions,
 }
 
@@ -270,9 +273,7 @@ impl Builder<'_> {
             EventKind::CallOmitted { tool } => self.omit_call(step, tool),
             EventKind::ReceiptIssued { expires_at } => self.add_receipt(change, step, expires_at),
             EventKind::CallFreed(call) => self.free_call(change, event, call),
-            EventKind::ActionProposed { call, .. } if !is_amendment(change) => {
-                self.open_try(change, step).add_proposal(call, wording.time);
-            }
+            EventKind::ActionProposed { call, .. } => self.add_proposal(change, step, call),
             EventKind::ActionsAmended(amendment) => self.amend(change, event, amendment),
             EventKind::ActionSkipped { action, tool, note } => self.skip_action(change, event, *action, tool, note),
             EventKind::ActionsWithdrawn { actions } => {
@@ -297,7 +298,6 @@ impl Builder<'_> {
             // The events around these tell all about them.
             EventKind::Passed
             | EventKind::Answered(_)
-            | EventKind::ActionProposed { .. }
             | EventKind::ApprovalsVoided { .. }
             | EventKind::ToolDescribed { .. }
             | EventKind::RefusalExplained(_)
@@ -334,6 +334,7 @@ impl Builder<'_> {
                 report: String::new(),
                 has_called_tools: false,
                 calls: Vec::new(),
+                headlines: BTreeMap::new(),
                 actions: TryActions::default(),
             }
         })

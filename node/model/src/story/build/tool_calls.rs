@@ -7,11 +7,11 @@ use quorate_proto::tools::{CallAnswer, CallOutcome};
 use quorate_proto::views::{CallEvent, Objection};
 use quorate_views::Lenient;
 
+use super::amendments::is_amendment;
 use super::{ATTEMPTED, Builder, OpenClaim, POSSIBLY_TWICE, READ, RECEIPT, REFUSED_CALL, REPEATED_CALL};
 use crate::story::calls::StepCalls;
 use crate::story::entry::CALL;
 use crate::story::{Act, Fact, actions};
-use crate::view::shown::AnyFormat;
 use crate::view::{Change, Event, EventKind, tool_calls};
 
 const NO_OUTCOME: &str = " → unknown";
@@ -19,10 +19,6 @@ const NO_OUTCOME: &str = " → unknown";
 impl OpenClaim {
     pub(super) fn add_read(&mut self, call: &CallEvent) {
         self.entry.line(READ, format!("{} → {}", tool_calls::text(call), tool_calls::outcome_text(call, false)));
-    }
-
-    pub(super) fn add_proposal(&mut self, call: &CallEvent, format: AnyFormat<'_>) {
-        self.actions.propose(&mut self.entry, call, format);
     }
 
     /// Returns false if the try has no line for this call.
@@ -34,6 +30,9 @@ impl OpenClaim {
             self.entry.facts.remove(position);
         } else if let Fact::Line { text, .. } = &mut self.entry.facts[position] {
             text.replace_range(text.len() - NO_OUTCOME.len().., &format!(" → {outcome}"));
+            if let Some(headline) = self.headlines.remove(&number).filter(|_| made_action.is_some()) {
+                self.entry.plain_lines.insert(text.clone(), format!("Executed: {headline}"));
+            }
         }
         if let Some(action) = made_action {
             self.actions.add_made(action);
@@ -63,10 +62,25 @@ impl Builder<'_> {
         }
     }
 
+    pub(super) fn add_proposal(&mut self, change: &Change, step: &str, call: &CallEvent) {
+        self.actions.displays.extend(call.action.zip(call.display.clone()));
+        if !is_amendment(change) {
+            let format = self.wording.time;
+            let open = self.open_try(change, step);
+            open.actions.propose(&mut open.entry, call, format);
+        }
+    }
+
     pub(super) fn add_call(&mut self, change: &Change, step: &str, call: &CallEvent) {
         self.calls_of(step).begin(call, CallState::Unknown);
         let allowed_by: Vec<_> = call.rule().overriders().map(self.wording.name).collect();
+        let display = call.action.and_then(|action| self.actions.displays.get(&action).cloned());
+        let format = self.wording.time;
         let open = self.open_try(change, step);
+        if open.actions.has_room() {
+            let headline = tool_calls::headline(&CallEvent { display, ..call.clone() }, format);
+            open.headlines.extend(headline.map(|headline| (call.number(), headline)));
+        }
         open.calls.push(call.number());
         open.has_called_tools = true;
         open.entry.line(CALL, format!("{}. {}{NO_OUTCOME}", call.number(), actions::call_text(call)));

@@ -216,7 +216,7 @@ fn the_mark_and_the_story_agree_on_what_was_possibly_done_twice() {
             payout.end(1, "done");
         }
         let marks = payout.page("mira", "").matches("Possibly done twice").count();
-        assert_eq!(marks, if is_marked { 2 } else { 0 }, "{first} {second} {is_late}");
+        assert_eq!(marks, if is_marked { 3 } else { 0 }, "{first} {second} {is_late}");
     }
 }
 
