@@ -161,7 +161,7 @@ async fn commands_print_each_argument_before_they_approve() {
         let text = dev.says("fin", &command, end);
         assert!(text.contains("€4 800.00") && text.contains(&note) && text.contains("202E"), "{text}");
     }
-    dev.says("mira", &format!("runs actions {run}"), "Action 1: bank/pay (not made yet)");
+    dev.says("mira", &format!("runs actions {run}"), "Action 1: bank/pay (not executed yet)");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -185,7 +185,7 @@ async fn the_story_tells_what_became_of_each_action_in_few_lines() {
     dev.says("ops", "runs calls", "RUN STEP CALL skip");
     dev.says("ops", &format!("runs settle-call {run} pay 20 skip --yes"), "has reported that this call happened");
     dev.says("ops", &format!("runs settle-call {run} pay 21 skip --yes"), "The agents go on");
-    dev.says("ops", &format!("runs calls {run}"), "It is skipped, and is not made again.");
+    dev.says("ops", &format!("runs calls {run}"), "It is skipped, and is not retried.");
     let claim = payout.claim("pay").await;
     payout.make(&claim, 22, "done").await;
     payout.make(&claim, 23, "unknown").await;
@@ -203,9 +203,9 @@ async fn the_story_tells_what_became_of_each_action_in_few_lines() {
         ("Decided about", "actions 1 to 29"),
         ("Call", "10. bank/pay with amount 110 (action 10) → answered"),
         ("Call", "21. bank/pay with amount 121 (action 21) → failed"),
-        ("Also made", "actions 11 to 20"),
+        ("Also executed", "actions 11 to 20"),
         ("It did not happen, and is skipped", "call 21, of bank/pay (action 21)"),
-        ("Not made", "actions 21, 24 to 29"),
+        ("Not executed", "actions 21, 24 to 29"),
     ] {
         assert!(story.contains(&format!("{label}: {text}")), "{label}: {text} is not in {story}");
         assert!(print.contains(label) && print.contains(text), "{label}: {text} is not in {print}");
@@ -237,7 +237,7 @@ async fn a_lost_claim_between_two_actions_is_no_second_effect() {
     payout.make(&claim, 2, "done").await;
     payout.call("submit", json!({ "token": claim, "output": {}, "summary": "s" })).await;
     let story = dev.says("ops", &format!("runs show {run}"), "ended as paid");
-    assert!(!story.contains("twice") && !story.contains("Not made"), "{story}");
+    assert!(!story.contains("twice") && !story.contains("Not executed"), "{story}");
     assert_eq!(payout.json("ops", "runs find")["items"][0].get("possiblyTwice"), None);
 }
 
@@ -290,7 +290,7 @@ async fn commands_say_that_a_return_overrides_a_limit() {
     let (_, report, error) = run(&["audit", "verify", &payout.audit_log().await]);
     let overrides = report.split_once("Allowed despite a limit or a restore: 1 call");
     assert!(overrides.is_some_and(|(_, table)| table.contains("ops@example.com")), "{report}{error}");
-    dev.says("ops", &format!("runs show {}", payout.run), "Made anyway: The server had stopped call 1");
+    dev.says("ops", &format!("runs show {}", payout.run), "Executed anyway: The server had stopped call 1");
     let data = dev.folder.0.join("data");
     let (_, record, _) = run(&["audit", "export", &payout.run, "--data", data.to_str().unwrap()]);
     let (_, report, error) = run(&["audit", "verify", dev.folder.file("run.jsonl", &record).to_str().unwrap()]);
@@ -341,7 +341,7 @@ async fn a_command_records_an_action_as_made_by_hand() {
     dev.says("ops", &format!("work show {item}"), "returned: allows nothing");
     dev.says("ops", &format!("work decide {item} made-by-hand --yes"), "needs --reference");
     dev.says("ops", &format!("work decide {item} made-by-hand --reference T-4711 --yes"), "Sent.");
-    dev.says("ops", &format!("runs actions {}", payout.run), "Action 2: bank/pay (made by hand)");
+    dev.says("ops", &format!("runs actions {}", payout.run), "Action 2: bank/pay (executed by hand)");
     let log = payout.audit_log().await;
     assert!(std::fs::read_to_string(&log).unwrap().contains("T-4711"));
     let (_, report, error) = run(&["audit", "verify", &log, "--four-eyes", "--json"]);
@@ -410,7 +410,7 @@ async fn a_stopped_action_warns_of_later_ones_and_is_not_done_twice() {
     let view = payout.json("ops", &show);
     let item = view["workItems"][0]["id"].as_str().unwrap();
     dev.says("ops", &format!("work decide {item} completed --summary Paid --yes"), "Sent.");
-    let story = dev.says("ops", &show, "Not made: actions 1, 2");
+    let story = dev.says("ops", &show, "Not executed: actions 1, 2");
     assert!(!story.contains("twice"), "{story}");
 }
 

@@ -124,7 +124,7 @@ fn moment(time: &str, clock: &Clock) -> Moment {
 fn absence_text(Absence { deputy, since, until }: &Absence, clock: &Clock, names: &Names) -> String {
     let end =
         until.as_ref().map_or_else(|| "with no end".to_owned(), |end| format!("until {}", moment(end, clock).text));
-    format!("deputy {} from {} {end}", names.of(deputy.name()), moment(since, clock).text)
+    format!("delegate {} from {} {end}", names.of(deputy.name()), moment(since, clock).text)
 }
 
 fn approval_text(approvers: &[String], names: &Names) -> String {
@@ -189,7 +189,7 @@ fn act(what: &str) -> String {
         "approved" => "approved a step of",
         "rejected" => "rejected a step of",
         "escalated" => "escalated a step of",
-        "returned" => "gave back a step of",
+        "returned" => "returned a step of",
         "claim_ended" => "ended a claim in",
         "failed" => "ended as failed",
         "event_sent" => "sent an event to",
@@ -205,8 +205,8 @@ fn act(what: &str) -> String {
         "deletion_resumed" => "resumed deletion",
         "cluster_restored" => "restored the cluster",
         "cluster_recovered" => "recovered the cluster",
-        "cluster_released" => "released the cluster",
-        "repeat_skipped" => "skipped a repetition in",
+        "cluster_released" => "ended maintenance mode",
+        "repeat_skipped" => "skipped a duplicate in",
         "writes_paused" => "paused writes",
         "resume_requested" => "asked to resume the writes of",
         "writes_resumed" => "resumed writes",
@@ -227,11 +227,11 @@ fn act(what: &str) -> String {
         "call_refused" => "was refused a tool call in",
         "calls_exported" => "exported tool calls",
         "call_freed" => "freed a tool call in",
-        "call_settled" => "settled a tool call in",
+        "call_settled" => "reconciled a tool call in",
         "action_corrected" => "corrected an action in",
         "actions_left_out" => "left out actions in",
         "action_skipped" => "skipped an action in",
-        "call_made_by_hand" => "made an action by hand in",
+        "call_made_by_hand" => "executed an action by hand in",
         "answered" => "was the first of two to allow a call in",
         "asked" => "asked a question in",
         "commented" => "commented on",
@@ -243,13 +243,13 @@ fn act(what: &str) -> String {
         "limits_confirmed" => "accepted the restored counts of the limits of",
         "message_discarded" => "discarded a webhook message of",
         "store_waived" => "let the cluster go on without a store of its backup",
-        "store_resumed" => "ended the waiver of the backup's store",
-        "store_moved" => "moved the announcements of calls to another store",
+        "store_resumed" => "ended the override of the backup's store",
+        "store_moved" => "moved the intent records of calls to another store",
         "takeover_undone" => "took the stores back from a restored cluster",
-        "data_loss_accepted" => "released the cluster without the old one's later writes",
+        "data_loss_accepted" => "ended maintenance mode without the old cluster's later writes",
         "sessions_ended" => "ended the sessions of a person",
-        "deputy_set" => "named a deputy",
-        "deputy_removed" => "removed a deputy",
+        "deputy_set" => "named a delegate",
+        "deputy_removed" => "removed a delegate",
         other => return other.replace('_', " "),
     };
     text.to_owned()

@@ -32,7 +32,7 @@ const OUTCOMES: [(&str, &str, &str); 6] = [
     ("running", "Under way", "now"),
     ("unknown", "Unknown", "wait"),
     ("failed", "Failed", "late"),
-    ("not_made", "Not made", "off"),
+    ("not_made", "Not executed", "off"),
     ("refused", "Refused", "late"),
 ];
 

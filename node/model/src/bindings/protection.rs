@@ -84,7 +84,9 @@ impl Reader<'_> {
 pub(super) fn sentences(rules: &RunRules) -> Vec<String> {
     let lines = [
         rules.controls.protected.then_some("Weaker rules and new versions need a second person."),
-        rules.second_person.then_some("Nobody alone takes over an approval, or repeats a call that is done."),
+        rules
+            .second_person
+            .then_some("Nobody alone takes over an approval, or allows a duplicate of a call that is done."),
     ];
     lines.into_iter().flatten().map(str::to_owned).collect()
 }

@@ -235,12 +235,13 @@ pub(super) fn option_sentences(rule: &ToolRule, format: AnyFormat<'_>) -> Vec<St
         (!free.is_empty()).then(|| format!("The agent chooses {}.", list(&Vec::from_iter(free.clone())))),
         calls.map(|calls| format!("A run has at most {}.", quantity(u64::from(calls), "call"))),
         writes.map(|writes| format!("The tool {}.", if writes { "writes" } else { "only reads" })),
-        repeatable.then(|| "A repeat needs no person.".to_owned()),
+        repeatable.then(|| "A retry needs no person.".to_owned()),
         hash_only.then(|| "The record keeps only hashes.".to_owned()),
         (!success.0.is_empty()).then(|| format!("A call is done{}.", clause(success, format))),
         key_argument.as_ref().map(|pointer| format!("The idempotency key goes into {pointer}.")),
-        (*announce && action.is_none()).then(|| "Each call is announced in the backup's store.".to_owned()),
-        (!*announce && action.is_some()).then(|| "Calls are not announced, so a restore can repeat them.".to_owned()),
+        (*announce && action.is_none()).then(|| "Each call gets an intent record in the backup's store.".to_owned()),
+        (!*announce && action.is_some())
+            .then(|| "Calls get no intent record, so a restore can cause duplicates.".to_owned()),
     ];
     parts.into_iter().flatten().collect()
 }

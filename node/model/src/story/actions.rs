@@ -50,7 +50,7 @@ impl TryActions {
         if self.proposed > NAMED_MAX {
             entry.line(PROPOSED, quantity((self.proposed - NAMED_MAX) as u64, "further action"));
         }
-        entry.line("Also made", numbers(self.made.get(NAMED_MAX..).unwrap_or_default()));
+        entry.line("Also executed", numbers(self.made.get(NAMED_MAX..).unwrap_or_default()));
     }
 }
 

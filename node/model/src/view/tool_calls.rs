@@ -54,7 +54,7 @@ fn as_actions(call: &CallEvent) -> Actions {
 pub(crate) fn outcome_text(call: &CallEvent, has_success_rule: bool) -> String {
     let outcome = match call.outcome.get() {
         Some(CallOutcome::Done) if !has_success_rule => "answered",
-        Some(CallOutcome::NotMade) => "not made",
+        Some(CallOutcome::NotMade) => "not executed",
         Some(_) | None => call.outcome.as_str().unwrap_or("unknown"),
     };
     let words = call.result.as_deref().unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ");
@@ -149,7 +149,7 @@ impl RecordedCall {
     pub fn outcome_text(&self) -> &'static str {
         match KnownOutcome::parse(&self.outcome) {
             Some(KnownOutcome::Done | KnownOutcome::Answered | KnownOutcome::Happened) if self.freed => {
-                "It was made, and a person has allowed a second effect."
+                "It was executed, and a person has allowed a second effect."
             }
             _ if self.freed => "A person has said that it did not happen.",
             Some(KnownOutcome::Running) => "It is under way.",
@@ -158,9 +158,9 @@ impl RecordedCall {
             Some(KnownOutcome::Done) => "It is done.",
             Some(KnownOutcome::Answered) => "The tool has answered.",
             Some(KnownOutcome::Happened) => "A person has said that it happened.",
-            Some(KnownOutcome::MadeByHand) => "A person has made it by hand.",
+            Some(KnownOutcome::MadeByHand) => "A person has executed it by hand.",
             _ if self.announced_at.is_some() => {
-                "Another cluster, such as this one before a restore, may have made it. Look for its arguments, too: a run that the \
+                "Another cluster, such as this one before a restore, may have executed it. Look for its arguments, too: a run that the \
                  restore has lost had another key."
             }
             Some(KnownOutcome::Unknown) | None => "Nobody knows whether it took effect.",
@@ -175,10 +175,10 @@ impl RecordedCall {
     /// What becomes of the same call after a return or a rework, in sentences.
     pub fn repeat_text(&self) -> &'static str {
         match OnRepeat::parse(&self.on_repeat) {
-            Some(OnRepeat::Recorded) => "It is not made again. The agent gets its recorded result.",
-            Some(OnRepeat::Skipped) => "It is skipped, and is not made again.",
+            Some(OnRepeat::Recorded) => "It is not executed again. The agent gets its recorded result.",
+            Some(OnRepeat::Skipped) => "It is skipped, and is not retried.",
             Some(OnRepeat::Refused) => "It is refused until an owner says whether it happened.",
-            Some(OnRepeat::Made) | None => "It is made again.",
+            Some(OnRepeat::Made) | None => "It is executed again.",
         }
     }
 }

@@ -99,7 +99,7 @@ async fn the_story_has_both_values_and_searches_find_a_recipient_until_the_erasu
         for fact in ["amount from €48.00 to €40.00", "No postage", "Left out: action 2", "Needed again: First"] {
             assert!(text.contains(fact), "{fact}: {text}");
         }
-        assert!(!text.contains("Not made:") && !text.contains("not completed"), "{text}");
+        assert!(!text.contains("Not executed:") && !text.contains("not completed"), "{text}");
     }
     for text in [story, page, browser.page("/calls").await] {
         assert!(text.contains("The limit is €500.00.") && !text.contains("escalate."), "{text}");

@@ -71,7 +71,7 @@ impl DecisionOptions {
         };
         let end = Some(way("failed", "end", "End as failed", "x", "stop"));
         let end_button = ("end", "End the run as failed".to_owned());
-        let give_back = |class| way("returned", class, "Give it back", "b", "return");
+        let give_back = |class| way("returned", class, "Return it", "b", "return");
         let mut refused = Vec::new();
         let (heading, ways, end, buttons, note) = if let StepKind::Approve { on_reject, .. } = &step.kind {
             let icon = if on_reject.is_some() { "return" } else { "stop" };
@@ -83,14 +83,16 @@ impl DecisionOptions {
             let ways = vec![accept, way("corrected", "third", "Correct it", "c", "on"), give_back("no")];
             let complete = ("third", "Complete with your result".to_owned());
             let buttons =
-                vec![("yes", "Accept the result".to_owned()), complete, ("no", "Give it back".to_owned()), end_button];
+                vec![("yes", "Accept the result".to_owned()), complete, ("no", "Return it".to_owned()), end_button];
             ("Is the result right?", ways, end, buttons, "on-no on-end")
         } else if item.view.is_escalated() {
             let fail = DecisionOption { class: "no", ..way("failed", "no", "End the run as failed", "x", "stop") };
             let returned =
                 returning(offer).map_or_else(|| give_back("yes"), |title| way("returned", "yes", title, "b", "on"));
-            let with_later_calls =
-                |way: DecisionOption| DecisionOption { text: format!("Any later calls are made. {}", way.text), ..way };
+            let with_later_calls = |way: DecisionOption| DecisionOption {
+                text: format!("Any later calls are executed. {}", way.text),
+                ..way
+            };
             let all = [
                 (Answer::Return, returned.title.clone(), returned),
                 (
@@ -100,8 +102,8 @@ impl DecisionOptions {
                 ),
                 (
                     Answer::MadeByHand,
-                    "Record it as made".to_owned(),
-                    with_later_calls(way(MADE_BY_HAND, "hand", "It is made by hand", "h", "on")),
+                    "Record it as executed".to_owned(),
+                    with_later_calls(way(MADE_BY_HAND, "hand", "It was executed by hand", "h", "on")),
                 ),
                 (
                     Answer::Complete,
@@ -161,17 +163,17 @@ fn returning(offer: &Offer) -> Option<&'static str> {
     if offer.needs_second_person(Answer::Return) {
         Some("Allow the call")
     } else if offer.checks_again {
-        Some("Check again, and make the call if it fits")
+        Some("Check again, and execute the call if it fits")
     } else if offer.has_stopped_call() {
-        Some("Make the call anyway")
+        Some("Execute the call anyway")
     } else if offer.asks(QuestionKind::ExpiredApproval) {
-        Some("Approve it again, and make the call")
+        Some("Approve it again, and execute the call")
     } else if asks(&[QuestionKind::PassedOverAction, QuestionKind::ChangedTool, QuestionKind::EscalatedActions]) {
-        Some("Make the open calls")
+        Some("Execute the open calls")
     } else if asks(&[QuestionKind::MissingResult, QuestionKind::ImpossibleAction]) {
-        Some("Try the open calls again")
+        Some("Retry the open calls")
     } else {
-        offer.return_makes_calls().then_some("Let the agents make its calls")
+        offer.return_makes_calls().then_some("Let the agents execute its calls")
     }
 }
 

@@ -152,7 +152,7 @@ impl CallsPage {
 
     /// Returns the button text for the answer that a call did not happen.
     fn not_happened(&self) -> &'static str {
-        if self.has_ended { "It did not happen" } else { "It did not happen: make it again" }
+        if self.has_ended { "It did not happen" } else { "It did not happen: retry it" }
     }
 
     /// Returns the note that the visitor typed for an answer that was refused.

@@ -84,7 +84,7 @@ impl ClosedWorkItem {
         let act = match what {
             "approved" => "approved",
             "rejected" => "rejected",
-            "returned" => "gave back",
+            "returned" => "returned",
             "skipped" => "skipped an action of",
             "made_by_hand" => "recorded an action by hand for",
             AWAITS_SECOND_PERSON => "allowed a call of",

@@ -106,7 +106,7 @@ async fn show(
     };
     let ends = row.process.steps.iter().filter(|step| matches!(step.kind, StepKind::Finish { .. }));
     Ok(html(&FiguresPage {
-        frame: visitor.frame(&format!("Figures of {}", visitor.clock.titles.process(&name)), Section::Processes),
+        frame: visitor.frame(&format!("Analytics of {}", visitor.clock.titles.process(&name)), Section::Processes),
         process: Head::read(&web, &row, &visitor, "figures").await?,
         scope: scope(chosen, &figures.from, &figures.to),
         warnings: warnings(&figures),

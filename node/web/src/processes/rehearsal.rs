@@ -212,7 +212,7 @@ fn texts(turn: &Turn, typed: &FormData) -> Vec<TextField> {
         (
             turn.moves.iter().any(|kind| kind.takes_note()),
             "note",
-            "Note (needed to escalate, reject, give back or end)",
+            "Note (needed to escalate, reject, return or end)",
             "",
         ),
     ];

@@ -50,7 +50,13 @@ pub(super) fn issues(error: PageError) -> Result<Vec<String>, PageError> {
     if details.code != "invalid" {
         return Err(error);
     }
-    let labels = [("to.", ""), ("person:", "absent person:"), ("since:", "first day:"), ("until:", "last day:")];
+    let labels = [
+        ("to.", ""),
+        ("person:", "absent person:"),
+        ("since:", "first day:"),
+        ("until:", "last day:"),
+        ("deputy:", "delegate:"),
+    ];
     let labelled = |issue: &String| {
         let found = labels.iter().find_map(|(field, label)| Some(format!("{label}{}", issue.strip_prefix(field)?)));
         capital(found.as_ref().unwrap_or(issue))

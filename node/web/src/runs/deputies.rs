@@ -84,7 +84,7 @@ async fn page(web: &Web, visitor: &Visitor, form: &FormData, issues: Vec<String>
     let names = web.names(&visitor.caller.org).await;
     let text = |name| form.one(name).unwrap_or_default().to_owned();
     Ok(DeputiesPage {
-        frame: visitor.frame("Deputies", Section::None),
+        frame: visitor.frame("Delegates", Section::None),
         rows: list.items.into_iter().map(|item| Row::new(item, &visitor.clock, &names)).collect(),
         warnings: list.warnings,
         person: form.filled("person").unwrap_or_else(|| own_name(visitor)).to_owned(),
@@ -144,7 +144,7 @@ async fn save(web: &Web, visitor: &Visitor, form: &mut FormData) -> Result<Vec<S
     let warning = web.operations.check_assignee(&visitor.human()?, &deputy).await?;
     if let Some(warning) = warning.as_ref().filter(|_| form.one("warned") != Some(deputy.name())) {
         form.set("warned".to_owned(), deputy.name().to_owned());
-        return Err(PageError::refused("invalid", format!("Deputy: {warning} To confirm, send the form again.")));
+        return Err(PageError::refused("invalid", format!("Delegate: {warning} To confirm, send the form again.")));
     }
     let [since, until] = [since, until].map(|at| at.as_ref().map(Timestamp::to_string));
     let input = SetDeputyRequest { person: form.filled("person").map(str::to_owned), deputy, since, until };

@@ -111,7 +111,7 @@ async fn try_return(
     let runs = join_all(oldest.into_iter().map(|run| with_name(&web, &owner, run))).await;
     let names = web.names(&visitor.caller.org).await;
     Ok(html(&GroupPage {
-        frame: visitor.frame("Give steps back", Section::Runs),
+        frame: visitor.frame("Return steps", Section::Runs),
         steps: quantity(group.count as u64, "step"),
         other_runs: group.count.saturating_sub(runs.len()),
         group: Group::new(group, &visitor.clock, &names),

@@ -73,12 +73,12 @@ impl Cause {
             ),
             "no_approver" => (
                 "Nobody may approve",
-                "Each known assignee, or the deputy of an absent one, is an auditor or is excluded by a rule. Reassign the work."
+                "Each known assignee, or the delegate of an absent one, is an auditor or is excluded by a rule. Reassign the work."
                     .to_owned(),
             ),
             "unsettled_call" => (
                 "Did these calls happen?",
-                "Look for each call in the other system, and answer on its page. Cancelling a run settles no call.".to_owned(),
+                "Look for each call in the other system, and answer on its page. Cancelling a run reconciles no call.".to_owned(),
             ),
             "blocked" => (
                 "Blocked by a gate",
@@ -93,11 +93,11 @@ impl Cause {
                 "These have no due time, and have waited for a week or more. Remind people, or reassign the work.".to_owned(),
             ),
             "escalated" => {
-                ("Agents need help", "Open a run to give the step back with a note, or to do it yourself.".to_owned())
+                ("Agents need help", "Open a run to return the step with a note, or to do it yourself.".to_owned())
             }
             "given_back" => (
                 "Agents wait",
-                "Agents give these steps back and try again later. They need no decision: read the note, and fix what they wait for."
+                "Agents release their claims on these steps and retry later. They need no decision: read the note, and fix what they wait for."
                     .to_owned(),
             ),
             "unawaited_event" => (
@@ -109,7 +109,7 @@ impl Cause {
                 "Their time runs out, or their work is refused again and again. Read the issues, and correct the agent or the process."
                     .to_owned(),
             ),
-            _ => ("No agent takes it", "These steps have been ready for more than an hour. Check that your agents run.".to_owned()),
+            _ => ("No agent claims it", "These steps have been ready for more than an hour. Check that your agents run.".to_owned()),
         };
         let row = match found.cause.as_str() {
             "stop_requested" => Row::of_request,
@@ -157,7 +157,7 @@ impl Row {
             reason.push(format!("{}× refused", step.refused));
         }
         if step.given_back > 0 {
-            reason.push(format!("{}× given back", step.given_back));
+            reason.push(format!("{}× released", step.given_back));
             reason.extend(step.handoff.and_then(|handoff| handoff.progress).map(|note| format!("“{note}”")));
         }
         reason.extend(issues);

@@ -231,7 +231,7 @@ async fn stuck_runs_are_cancelled_together_after_a_dry_run() {
     assert!(browser.show(Operator, "/stuck").await.contains("No run needs your help."));
     browser.server.ok("POST", "/test/clock", r#"{"advance":"2h"}"#).await;
     let page = browser.show(Operator, "/stuck").await;
-    assert_in_order(&page, &["3 need help", "Overdue", "Agents fail", "1× out of time", "No agent takes it"]);
+    assert_in_order(&page, &["3 need help", "Overdue", "Agents fail", "1× out of time", "No agent claims it"]);
     assert_eq!(browser.send(Person, "/stuck", None).await.status, StatusCode::FORBIDDEN);
     let cancel = json!({ "runs": [runs[2]], "reason": "r" }).to_string();
     assert_eq!(browser.server.ok("POST", "/runs/cancel", cancel).await["runs"][0]["error"], Value::Null);

@@ -157,7 +157,7 @@ try {
     await agent("quorate_end_call", { token, call, outcome, result: `The bank says: ${outcome}` });
   }
   await openItem(ops, reworked);
-  await check(ops, "failed", "Not made yet");
+  await check(ops, "failed", "Not executed yet");
   await press(ops, "Skip it");
   await ops.getByText("Your answer is recorded").waitFor();
   await ops.goto(`/runs/${reworked}`);
@@ -183,13 +183,13 @@ try {
   await ops.getByText("You approved").waitFor();
   await agent("quorate_begin_action", { token: await claim(stopped, "pay"), action: 1 });
   await openItem(ops, stopped);
-  await ops.getByRole("radio", { name: "It is made by hand" }).check();
-  await check(ops, "question", "Not open to you: Make the call anyway");
+  await ops.getByRole("radio", { name: "It was executed by hand" }).check();
+  await check(ops, "question", "Not open to you: Execute the call anyway");
   await ops.getByLabel("Reference").fill("T-4711");
-  await press(ops, "Record it as made");
+  await press(ops, "Record it as executed");
   await ops.getByText("You recorded an action by hand").waitFor();
   await ops.goto(`/runs/${stopped}`);
-  await check(ops, "by-hand", "Made by hand");
+  await check(ops, "by-hand", "Executed by hand");
   console.log("ok: an approver sees the calls that she allows, on a phone");
 } finally {
   await browser.close();

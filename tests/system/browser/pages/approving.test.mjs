@@ -221,7 +221,7 @@ async function afterFailure() {
   await server.agent("escalate", { token, note: "An earlier call of this agent has failed: copy invoices_2019." });
   const { workItems } = await server.call("ops@example.com", "get_run", { runId: run });
   await scripted.goto(`/runs/${run}/items/${workItems[0].id}`);
-  for (const text of ["has failed: copy invoices_2019", "Make the open calls"]) await see(scripted, text);
+  for (const text of ["has failed: copy invoices_2019", "Execute the open calls"]) await see(scripted, text);
   assert.doesNotMatch((await texts(".notice:visible")).join(), /comes first/);
   await check("after-failure");
 }

@@ -109,7 +109,7 @@ try {
   const done = await pay("Tailspin", "done");
   await server.call("agent-1", "submit", { token: done.token, output: {}, summary: "Paid." });
   await openItem(ops, done.run);
-  await check(ops, "rework", "It is made again.");
+  await check(ops, "rework", "It is executed again.");
   await follow(ops, "ask for a second effect");
   await ops.getByText("Ask for a second effect").click();
   await ops.getByLabel("Reason").fill("It bounced.");
@@ -129,7 +129,7 @@ try {
 
   await ops.goto("/runs");
   await follow(ops, "Tool calls");
-  await check(ops, "list", "Settled by");
+  await check(ops, "list", "Reconciled by");
   await ops.getByLabel("Outcome").selectOption("done");
   await press(ops, "Show");
   await ops.setViewportSize({ width: 1280, height: 800 });

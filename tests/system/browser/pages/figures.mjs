@@ -112,7 +112,7 @@ try {
   await page.getByRole("button", { name: MIRA }).click();
   await page.getByRole("heading", { name: "Inbox" }).waitFor();
   await page.goto(new URL("/processes/expense-claim", site.web[0]).href);
-  await page.getByRole("link", { name: "Figures", exact: true }).click();
+  await page.getByRole("link", { name: "Analytics", exact: true }).click();
   await page.getByText("People rejected 1 of 39 cases that passed").waitFor();
   assert.equal(await page.locator("#step-approve td").first().innerText(), "3");
   await page.getByText("their agreement is not independent").waitFor();

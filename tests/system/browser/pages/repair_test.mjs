@@ -230,13 +230,13 @@ steps:
     await agent("escalate", { token: await server.claim(runs[n], "book"), note });
   }
   await open(ops, "/stuck");
-  await click(ops, "link", "Give many back at once");
+  await click(ops, "link", "Return many at once");
   await check(ops, "escalations");
-  await click(ops, "link", /^Give back/);
+  await click(ops, "link", /^Return …/);
   await check(ops, "escalation-group");
   await ops.getByLabel(/^What has changed/).fill("The ERP system is back.");
-  await click(ops, "button", "Give 23 steps back");
-  await see(ops, "Steps given back: 23.");
+  await click(ops, "button", "Return 23 steps");
+  await see(ops, "Steps returned: 23.");
 
   const [run] = runs;
   for (let n = 0; n < 3; n++) {

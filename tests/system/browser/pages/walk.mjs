@@ -160,10 +160,10 @@ async function escalation(device) {
   await server.call("agent-1", "escalate", { token: await server.claim(run, "check_vendor"), note: "The EU list does not answer." });
   await openItem(device, ops, vendorName);
   await ops.getByText("The EU list does not answer.").first().waitFor();
-  await device.choose(ops.getByRole("radio", { name: /^Give it back/ }));
+  await device.choose(ops.getByRole("radio", { name: /^Return it/ }));
   await device.write(ops.getByLabel(/^Note/), "It answers again. Please search now.");
-  await device.choose(ops.getByRole("button", { name: "Give it back" }));
-  await ops.getByText(/^You gave back/).waitFor();
+  await device.choose(ops.getByRole("button", { name: "Return it" }));
+  await ops.getByText(/^You returned/).waitFor();
   await server.checkVendor(run);
   await approve(device, fin, vendorName);
   assert.equal((await stateOf(run)).outcome, "onboarded");

@@ -25,7 +25,7 @@ const POSSIBLY_TWICE: &str = "Possibly done twice";
 pub(super) const READ: &str = "Read";
 pub(super) const REFUSED_CALL: &str = "Refused call";
 pub(super) const ATTEMPTED: &str = "Attempted";
-pub(super) const REPEATED_CALL: &str = "Not made again";
+pub(super) const REPEATED_CALL: &str = "Not executed again";
 pub(super) const RECEIPT: &str = "Receipt issued";
 
 pub(super) fn from_journal(changes: &[Change], wording: Wording<'_>) -> Vec<Entry> {

@@ -87,7 +87,7 @@ impl Builder<'_> {
         if !allowed_by.is_empty() {
             let people = allowed_by.join(" and ");
             open.entry.line(
-                "Made anyway",
+                "Executed anyway",
                 format!("The server had stopped call {}, and {people} allowed it.", call.number()),
             );
         }
@@ -130,7 +130,7 @@ impl Builder<'_> {
         if self.calls_of(step).learn(number, news)
             && let Some(entry) = self.entries.last_mut()
         {
-            let text = format!("Call {number} was made again after a person had said that it did not happen.");
+            let text = format!("Call {number} was retried after a person had said that it did not happen.");
             entry.facts.push(Fact::Warning { label: POSSIBLY_TWICE, text });
         }
     }
@@ -157,7 +157,7 @@ impl Builder<'_> {
             Some(CallAnswer::NotHappened) => (Act::CallSettled, "It did not happen", "Note"),
             Some(CallAnswer::Skip) => (Act::CallSettled, "It did not happen, and is skipped", "Note"),
             _ if call.needs_second_person() => (Act::SecondEffect, "A second person must agree", "Reason"),
-            Some(CallAnswer::Again) | None => (Act::SecondEffect, "It may be made once more", "Reason"),
+            Some(CallAnswer::Again) | None => (Act::SecondEffect, "It may be executed once more", "Reason"),
         };
         let step = event.step.as_deref().unwrap_or_default();
         let action = self.calls_of(step).action(call.number()).map(|action| format!(" (action {action})"));
@@ -174,7 +174,7 @@ impl Builder<'_> {
     pub(super) fn omit_call(&mut self, step: &str, tool: &str) {
         if let Some(done) = self.entries.iter_mut().rfind(|entry| entry.step.as_deref() == Some(step)) {
             let text = format!("The record has no successful call of {tool}.");
-            done.facts.push(Fact::Warning { label: "The call was not made", text });
+            done.facts.push(Fact::Warning { label: "The call was not executed", text });
         }
     }
 
@@ -194,7 +194,7 @@ impl Builder<'_> {
     pub(super) fn add_not_made(&mut self) {
         if self.entries.first().is_some_and(|entry| entry.act == Act::Started) {
             let called: BTreeSet<_> = self.calls.values().flat_map(StepCalls::called_actions).collect();
-            self.add_consequence("Not made", actions::numbers(&self.actions.not_made(&called)));
+            self.add_consequence("Not executed", actions::numbers(&self.actions.not_made(&called)));
         }
     }
 

@@ -84,9 +84,9 @@ impl<'a> Builder<'a> {
             call.notes.insert(0, "It has no arguments.".to_owned());
         }
         if let Some(takeover) = &action.passed_over {
-            call.tag = Some("Perhaps made by hand");
+            call.tag = Some("Perhaps executed by hand");
             let by = visible(&self.format.person(&takeover.by));
-            call.notes.push(format!("{by} has completed its step without it, and may have made it by hand."));
+            call.notes.push(format!("{by} has completed its step without it, and may have executed it by hand."));
         }
         if !action.corrected.is_empty() {
             self.add_corrections(&mut call, action);

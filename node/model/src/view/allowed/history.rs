@@ -92,11 +92,11 @@ fn attempt(action: &Action, actions: &Actions, format: AnyFormat<'_>) -> String 
             sentences.map(|text| text.unwrap_or_else(|| REFUSED.to_owned())).collect::<Vec<_>>().join(" ")
         }
         ObjectionKind::NoTool => "Its step does not have this tool.".to_owned(),
-        ObjectionKind::OnlyActions => "Its step may make only the actions that were proposed.".to_owned(),
+        ObjectionKind::OnlyActions => "Its step may execute only the actions that were proposed.".to_owned(),
         ObjectionKind::WrongArguments => wrong_arguments(&objection, action),
         ObjectionKind::TooMany => format!("The limit is {}.", quantity(objection.max.unwrap_or(0).into(), "call")),
         ObjectionKind::NotApproved => "It had no valid approval for that.".to_owned(),
-        ObjectionKind::Repeat => "That could have repeated an earlier call.".to_owned(),
+        ObjectionKind::Repeat => "That could have been a duplicate of an earlier call.".to_owned(),
         ObjectionKind::Malformed => "The call was not valid.".to_owned(),
         ObjectionKind::TooLarge => "The call was too large, or one too many.".to_owned(),
         ObjectionKind::Require | ObjectionKind::Unknown => REFUSED.to_owned(),

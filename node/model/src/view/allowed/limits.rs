@@ -82,7 +82,7 @@ fn warning(finding: &LimitFinding, actions: &[Action], format: AnyFormat<'_>) ->
     let (mark, details) = match (finding.state, finding.same_as.filter(|_| finding.first_at.is_none())) {
         (LimitState::Fits | LimitState::Unknown, _) => return None,
         (LimitState::Repeated, Some(first)) => {
-            ("Proposed twice", format!("It repeats action {first}. {}", only_once()))
+            ("Proposed twice", format!("It is a duplicate of action {first}. {}", only_once()))
         }
         (LimitState::Repeated, None) => (if is_payment { "Paid before" } else { "Done before" }, only_once()),
         (LimitState::Full, _) => ("Above a limit", usage(finding, format)),

@@ -123,9 +123,12 @@ impl Allowed {
         for action in &actions.actions {
             let mut call = builder.action(action);
             if call.is_finished() {
-                call.tag = Some(if action.state == "skipped" { "Skipped" } else { "Made already" });
-                let note =
-                    if actions.is_question { "It is not made again." } else { "Approving does not make it again." };
+                call.tag = Some(if action.state == "skipped" { "Skipped" } else { "Already executed" });
+                let note = if actions.is_question {
+                    "It is not executed again."
+                } else {
+                    "Approving does not execute it again."
+                };
                 call.notes.push(note.to_owned());
             } else {
                 allowed.sums.add(&call.sums);
@@ -186,10 +189,10 @@ impl Allowed {
 
     fn add_general_notes(&mut self, actions: &Actions) {
         for tool in &actions.unseen_tools {
-            self.notes.push(format!("Afterwards, an agent can propose calls of {tool}. Those that pass its threshold are made without another approval."));
+            self.notes.push(format!("Afterwards, an agent can propose calls of {tool}. Those that pass its threshold are executed without another approval."));
         }
         if actions.test && !actions.actions.is_empty() {
-            self.notes.push("This is a test run, so no action is made.".to_owned());
+            self.notes.push("This is a test run, so no action is executed.".to_owned());
         }
         if self.too_large.is_some() {
             self.notes.push("The calls are too large to show here.".to_owned());
@@ -271,13 +274,13 @@ impl Call {
 fn state_text(state: &str) -> &'static str {
     match state {
         "proposed" => "Proposed",
-        "open" => "Not made yet",
+        "open" => "Not executed yet",
         "running" => "Under way",
         "done" => "Done",
         "failed" => "Failed",
         "skipped" => "Skipped",
-        "not_made" => "Not made",
-        "made_by_hand" => "Made by hand",
+        "not_made" => "Not executed",
+        "made_by_hand" => "Executed by hand",
         "left_out" => "Left out",
         "expired" => "Approval expired",
         _ => "Outcome unknown",

@@ -145,7 +145,7 @@ fn a_rework_shows_what_changed_and_sums_only_what_is_still_made() {
     let text = allowed.to_text();
     for part in [
         "Sum of Refund: €42.00",
-        "Action 1: shop/refund (made already)",
+        "Action 1: shop/refund (already executed)",
         "Action 2: shop/refund (as before)",
         "(changed)\n  Refund (amount): €48.00 → €40.00\n  to: “B”\n  fast: not given → true\n  note: “n” → not given",
         "No longer proposed:\n\nAction 3: shop/refund (removed)",
@@ -228,7 +228,7 @@ fn findings_of_limits_say_what_approving_does() {
     let text = with(EUROS).to_text();
     for part in [
         "Action 1: Paid before, on 2026-12-14",
-        "Action 2: Proposed twice. It repeats action 1.",
+        "Action 2: Proposed twice. It is a duplicate of action 1.",
         "allows €9.00 in 1 day. It adds €5.00. Your approval does not override this limit",
         "“month” cannot be checked now",
     ] {

@@ -253,7 +253,7 @@ fn after_a_rework_she_sees_what_changed_and_later_what_was_done() {
         let page = payouts.0.page(&caller("olga"), path);
         assert_order(
             between(&page, r#"id="actions""#, "</section>"),
-            &[">Done<", "R-3", ">Failed<", "R-2", ">Not made yet<"],
+            &[">Done<", "R-3", ">Failed<", "R-2", ">Not executed yet<"],
         );
     }
     assert_has(&payouts.0.page(&caller("olga"), &escalated), &[">Skip it<", "its normal outcome"]);
@@ -281,7 +281,7 @@ fn a_full_limit_comes_first_and_is_not_the_word_of_the_agent() {
         ],
     );
     assert!(!page.contains("Note, in the agent’s words"));
-    assert!(page.matches("Make the call anyway").count() >= 3 && !page.contains("Give it back"), "{page}");
+    assert!(page.matches("Execute the call anyway").count() >= 3 && !page.contains("Return it"), "{page}");
     assert_has(&payouts.0.page(&caller("olga"), "/processes/payout"), &["0 calls of 0 calls used"]);
 }
 
@@ -330,7 +330,7 @@ fn an_objection_stops_the_return_that_would_release_a_call() {
     assert!(stopped.status == StatusCode::CONFLICT && payouts.is_open(&run));
     assert_order(
         &stopped.html(),
-        &["Nothing was decided", "DO NOT PAY", "This is about these calls", ">Make the call anyway<"],
+        &["Nothing was decided", "DO NOT PAY", "This is about these calls", ">Execute the call anyway<"],
     );
     assert_eq!(allow(&stopped.html()).status, StatusCode::SEE_OTHER);
 }
@@ -346,7 +346,7 @@ fn the_page_offers_each_person_her_own_answers() {
     };
     let page = payouts.0.page(&member("mira"), &address);
     assert_eq!(choices(&page), ["failed"]);
-    assert_has(&page, &["Not open to you: Make the call anyway", "its process is protected"]);
+    assert_has(&page, &["Not open to you: Execute the call anyway", "its process is protected"]);
 
     let page = payouts.0.page(&member("max"), &address);
     assert_eq!(choices(&page), ["returned", "made_by_hand", "completed", "failed"]);
@@ -365,7 +365,7 @@ fn the_page_offers_each_person_her_own_answers() {
     for _double_click in 0..2 {
         assert_eq!(by_hand("T-4711").status, StatusCode::SEE_OTHER);
     }
-    assert_has(&payouts.page(&format!("/runs/{run}")), &["first of two people", "action made by hand", "T-4711"]);
+    assert_has(&payouts.page(&format!("/runs/{run}")), &["first of two people", "action executed by hand", "T-4711"]);
 }
 
 #[test]

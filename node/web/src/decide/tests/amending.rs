@@ -64,7 +64,7 @@ fn only_the_ticks_decide_and_the_page_says_so() {
     let payouts = Payouts::new(RULE);
     let run = payouts.waiting("A", THREE, "{}");
     let tab = Tab::open(&payouts, &run, "fin");
-    assert_has(&tab.html, &["Only the ticks decide what is made."]);
+    assert_has(&tab.html, &["Only the ticks decide what is executed."]);
     let broken = tab.send(&[("decision", "ticked"), ("action", "3")], StatusCode::UNPROCESSABLE_ENTITY).html();
     assert_has(&broken, &["Action 3 needs action 2."]);
     assert_eq!(ticks(&broken), ["3"]);

@@ -93,10 +93,7 @@ fn an_owner_sees_an_unknown_call_and_one_answer_moves_the_run_on() {
     assert!(!payout.site.page(&caller("fin"), "/").contains(&link));
 
     let page = payout.item("kim");
-    assert_has(
-        &page,
-        &[&key, "1.234567890123456789", r"\u{202e}", ">It happened<", ">It did not happen: make it again<"],
-    );
+    assert_has(&page, &[&key, "1.234567890123456789", r"\u{202e}", ">It happened<", ">It did not happen: retry it<"]);
     assert!(!page.contains("Transfer the money") && !page.contains("<b>[") && !page.contains("href=\"https://a."));
     let page = payout.item("fin");
     assert!(page.contains("The owners: kim@example.com, lea@example.com") && !page.contains(">It happened<"));
@@ -114,9 +111,9 @@ fn an_owner_sees_an_unknown_call_and_one_answer_moves_the_run_on() {
     payout.submit();
     let story = payout.page("mira", "");
     assert_has(&story, &["It happened: call 1, of bank/pay", "T-9", "got the recorded result of call 1"]);
-    assert!(!story.contains("Possibly done twice") && !story.contains("The call was not made"), "{story}");
+    assert!(!story.contains("Possibly done twice") && !story.contains("The call was not executed"), "{story}");
     payout.site.server.advance(1);
-    assert_has(&payout.site.page(&caller("olga"), "/audit"), &["settled a tool call in"]);
+    assert_has(&payout.site.page(&caller("olga"), "/audit"), &["reconciled a tool call in"]);
 }
 
 #[test]
@@ -127,7 +124,7 @@ fn a_failed_call_leads_its_escalation_and_is_made_again_with_its_key() {
     payout.work("escalate", r#""note":"The bank refuses.""#);
     assert_has(&payout.item("olga"), &["Did this call happen?", "It failed.", "The bank refuses.", "?choices=all"]);
     let choices = payout.site.page(&caller("olga"), &(payout.site.item(&payout.run) + "?choices=all"));
-    assert_has(&choices, &["Asked of the agent", "Give it back", "It is not made again"]);
+    assert_has(&choices, &["Asked of the agent", "Return it", "It is not executed again"]);
     payout.answer("kim", "not_happened", "");
     payout.claim();
     let again = payout.begin(ARGUMENTS);
@@ -136,14 +133,14 @@ fn a_failed_call_leads_its_escalation_and_is_made_again_with_its_key() {
 
 #[test]
 fn a_return_and_a_rework_say_which_calls_are_made_again() {
-    for (bindings, told) in [("", "It is made again."), (RULE, "The agent gets its recorded result.")] {
+    for (bindings, told) in [("", "It is executed again."), (RULE, "The agent gets its recorded result.")] {
         let [escalated, submitted] = [(); 2].map(|()| Payout::claimed(bindings));
         for payout in [&escalated, &submitted] {
             payout.begin(ARGUMENTS);
             payout.end(1, "done");
         }
         escalated.work("escalate", r#""note":"Help.""#);
-        assert_has(&escalated.item("olga"), &["If you give it back", told]);
+        assert_has(&escalated.item("olga"), &["If you return it", told]);
         submitted.submit();
         assert_has(&submitted.item("fin"), &["If you reject it", told]);
     }
@@ -177,8 +174,8 @@ fn the_story_says_only_what_is_known_of_a_call() {
     for (bindings, outcome, told) in [
         (RULE, "done", "→ answered: P-1"),
         (success, "done", "→ done: P-1"),
-        (RULE, "not_made", "→ not made"),
-        (RULE, "not_made", "The call was not made"),
+        (RULE, "not_made", "→ not executed"),
+        (RULE, "not_made", "The call was not executed"),
     ] {
         let payout = Payout::claimed(bindings);
         payout.begin(ARGUMENTS);

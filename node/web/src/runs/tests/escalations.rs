@@ -19,18 +19,18 @@ async fn a_group_of_escalations_is_tried_and_given_back() {
     for (vendor, note) in [("Lumen", "<b>HTTP 503"), ("Northwind", "<b>HTTP 502"), ("Acme", "Unknown vendor")] {
         browser.with_claim(&browser.start(vendor).await, 0, "escalate", json!({ "note": note })).await;
     }
-    assert!(browser.show(Operator, "/stuck").await.contains("Give many back at once"));
+    assert!(browser.show(Operator, "/stuck").await.contains("Return many at once"));
     assert_ne!(browser.send(Person, "/escalations", None).await.status, StatusCode::OK);
     let list = browser.show(Operator, "/escalations").await;
     assert_in_order(&list, &["help with 3 steps", "Check vendor", "HTTP 50", ">2<", "Unknown vendor", ">1<"]);
     let path = format!("/escalations/{}", &list.split_once("href=\"/escalations/").unwrap().1[..10]);
     let tried = browser.show(Operator, &path).await;
-    assert_in_order(&tried, &["Nothing has changed yet. 2 steps", "Give 2 steps back", "Lumen"]);
+    assert_in_order(&tried, &["Nothing has changed yet. 2 steps", "Return 2 steps", "Lumen"]);
     assert!(!list.contains("<b>") && !tried.contains("<b>") && !tried.contains("Acme"), "{tried}");
     let form = format!("note=Fixed&request=1&until={}", hidden(&tried, "until"));
     assert_ne!(browser.send(Person, &path, Some(&form)).await.status, StatusCode::SEE_OTHER);
     let done = browser.send(Operator, &path, Some(&form)).await;
-    assert_in_order(&browser.show(Operator, &done.location).await, &["help with 1 step.", "Steps given back: 2."]);
+    assert_in_order(&browser.show(Operator, &done.location).await, &["help with 1 step.", "Steps returned: 2."]);
 }
 
 #[tokio::test]
@@ -63,7 +63,7 @@ async fn the_page_of_a_run_stays_short_after_many_give_backs() {
             let page = browser.show(Person, &path).await;
             assert_in_order(
                 &page,
-                &["Paused until", "Check vendor</strong>: given back", &format!("Try {n} got"), "left out"],
+                &["Paused until", "Check vendor</strong>: claim released", &format!("Try {n} got"), "left out"],
             );
             lengths.push(page.len());
         }
@@ -71,7 +71,7 @@ async fn the_page_of_a_run_stays_short_after_many_give_backs() {
     assert!(lengths[1] < lengths[0] + 200, "{lengths:?}");
     let print = browser.show(Person, &format!("{path}?print=1")).await;
     assert!(print.matches("got HTTP 503").count() == 600 && !print.contains("left out"));
-    assert_in_order(&browser.show(Operator, "/stuck").await, &["Agents wait", "600× given back", "Try 599 got"]);
+    assert_in_order(&browser.show(Operator, "/stuck").await, &["Agents wait", "600× released", "Try 599 got"]);
 }
 
 #[tokio::test]

@@ -81,7 +81,7 @@ async fn people_name_and_remove_their_deputy() {
         assert!(refused.text.contains("The last day must not be"), "{days}: {}", refused.text);
     }
     browser.send(Person, "/deputies/remove", Some("request=2")).await;
-    assert!(browser.show(Person, "/deputies").await.contains("You have no deputy."));
+    assert!(browser.show(Person, "/deputies").await.contains("You have no delegate."));
 }
 
 #[tokio::test]
@@ -104,7 +104,7 @@ async fn repairs_show_people_by_name() {
     assert_in_order(&browser.show(Operator, "/deputies").await, &["Absences", MIRA]);
     let audit = browser.show(Operator, "/audit").await;
     assert_in_order(&audit, &["reassigned work in", &moved, "“Hers”"]);
-    assert_in_order(&audit, &["named a deputy", &format!("for {MIRA}, deputy g_seen from "), "with no end"]);
+    assert_in_order(&audit, &["named a delegate", &format!("for {MIRA}, delegate g_seen from "), "with no end"]);
 
     browser.server.ok("POST", "/test/clock", r#"{"advance":"8d"}"#).await;
     browser.send(Person, &format!("/runs/{run}/request-stop"), Some("reason=Twice&request=3")).await;
@@ -134,7 +134,7 @@ async fn repairs_need_the_right_person_in_the_right_organization() {
         assert!(browser.send(OtherOperator, path, None).await.status.is_client_error(), "{path}");
     }
     browser.send(Person, "/deputies", Some("request=2&kind=group&to=g_seen")).await;
-    assert!(browser.show(OtherOperator, "/deputies").await.contains("Nobody has a deputy."));
+    assert!(browser.show(OtherOperator, "/deputies").await.contains("Nobody has a delegate."));
 }
 
 fn encoded(text: &str) -> String {
@@ -157,7 +157,7 @@ async fn every_form_reads_a_person_as_the_start_form_does() {
         assert!(browser.show(Operator, "/deputies").await.contains(">mira@example.com</span></td>"));
         let tried = browser.show(Operator, &format!("/reassign?group=g_seen&to={to}")).await;
         assert!(tried.contains("Work items for mira@example.com: 1"), "{tried}");
-        assert!(browser.show(Person, &format!("/work?person={to}")).await.contains("Name a deputy"));
+        assert!(browser.show(Person, &format!("/work?person={to}")).await.contains("Name a delegate"));
         let list = browser.server.ok("PUT", "/deputies", json!({ "deputy": { "person": typed } }).to_string()).await;
         assert!(list.to_string().contains(r#""deputy":{"person":"mira@example.com"}"#), "{list}");
     }
@@ -170,7 +170,7 @@ async fn a_refused_deputy_or_reassignment_keeps_its_answers() {
         ("Sam", "", "", "Person: must be an e-mail address"),
         ("a@x.org; b@x.org", "", "", "Person: must be an e-mail address"),
         ("sam@example,com", "", "", "Person: must be an e-mail address"),
-        ("mira@example.com", "", "", "Deputy: must be another person"),
+        ("mira@example.com", "", "", "Delegate: must be another person"),
         ("sam@example.com", "g_seen", "", "either a person or a group"),
         ("", "", "", "either a person or a group"),
         ("", "g_seen", "0027-02-01", "First day: the year 0027 is unusual"),
@@ -180,7 +180,7 @@ async fn a_refused_deputy_or_reassignment_keeps_its_answers() {
         let form = format!("request=1&to={}&to_group={group}&first={first}&last=2027-02-03", encoded(to));
         let page = browser.send(Person, "/deputies", Some(&form)).await;
         assert_eq!(page.status, StatusCode::UNPROCESSABLE_ENTITY, "{form}");
-        assert_in_order(&page.text, &["You have no deputy.", issue]);
+        assert_in_order(&page.text, &["You have no delegate.", issue]);
         let kept: crate::form::FormData = browser::controls(&page.text).into_iter().collect();
         assert_eq!(
             ["to", "to_group", "first", "last"].map(|name| kept.one(name).unwrap()),
@@ -191,7 +191,7 @@ async fn a_refused_deputy_or_reassignment_keeps_its_answers() {
             assert_eq!(saved.location, "/deputies");
         }
     }
-    assert!(!browser.show(Person, "/deputies").await.contains("You have no deputy."));
+    assert!(!browser.show(Person, "/deputies").await.contains("You have no delegate."));
     let refused = browser.show(Operator, "/reassign?group=g_seen&to=Sam").await;
     assert_in_order(&refused, &["Person: must be an e-mail address", r#"value="Sam""#]);
     let (tried, reason) = (browser.show(Operator, "/reassign?group=g_seen&to_group=g_new").await, "x".repeat(20_000));
