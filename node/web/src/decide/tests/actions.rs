@@ -37,12 +37,16 @@ impl Payouts {
         Self(site)
     }
 
-    pub(super) fn call(&self, tool: &str, fields: &str) -> Value {
+    pub(super) fn answer(&self, tool: &str, fields: &str) -> Value {
         let mut agent = caller("a1");
         agent.grant(Grant::Journal);
         agent.grant(Grant::Actions);
         let arguments = format!(r#"{{{fields},"requestId":"{}"}}"#, uuid::Uuid::new_v4());
-        let answer = value(&wait(self.0.server.api.call(&agent, tool, arguments)).unwrap());
+        value(&wait(self.0.server.api.call(&agent, tool, arguments)).unwrap())
+    }
+
+    pub(super) fn call(&self, tool: &str, fields: &str) -> Value {
+        let answer = self.answer(tool, fields);
         at(&answer, "data").unwrap_or_else(|| panic!("{answer}")).clone()
     }
 
@@ -97,7 +101,7 @@ impl Payouts {
 const BALLOT: &str = r#"id="ballot""#;
 const NOTHING: &[&str] = &[];
 
-fn between<'a>(html: &'a str, start: &str, end: &str) -> &'a str {
+pub(super) fn between<'a>(html: &'a str, start: &str, end: &str) -> &'a str {
     html.split_once(start).unwrap_or_else(|| panic!("no {start} in {html}")).1.split_once(end).unwrap().0
 }
 
@@ -112,7 +116,7 @@ pub(super) fn arguments(html: &str) -> Vec<String> {
 }
 
 #[track_caller]
-fn assert_order(html: &str, parts: &[&str]) {
+pub(super) fn assert_order(html: &str, parts: &[&str]) {
     let text = unescape(html);
     parts
         .iter()

@@ -7,6 +7,7 @@ mod calls;
 mod evidence;
 mod money;
 mod notes;
+mod overviews;
 mod people;
 mod rules;
 mod shown;
