@@ -184,7 +184,7 @@ try {
   await agent("quorate_begin_action", { token: await claim(stopped, "pay"), action: 1 });
   await openItem(ops, stopped);
   await ops.getByRole("radio", { name: "It was executed by hand" }).check();
-  await check(ops, "question", "Not open to you: Execute the call anyway");
+  await check(ops, "question", "Check again, and execute the call if it fits");
   await ops.getByLabel("Reference").fill("T-4711");
   await press(ops, "Record it as executed");
   await ops.getByText("You recorded an action by hand").waitFor();
