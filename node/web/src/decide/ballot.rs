@@ -165,7 +165,8 @@ fn returning(offer: &Offer) -> Option<&'static str> {
     } else if offer.checks_again {
         Some("Check again, and execute the call if it fits")
     } else if offer.has_stopped_call() {
-        Some("Execute the call anyway")
+        // The stored note of a stopped call quotes this label.
+        Some("Make the call anyway")
     } else if offer.asks(QuestionKind::ExpiredApproval) {
         Some("Approve it again, and execute the call")
     } else if asks(&[QuestionKind::PassedOverAction, QuestionKind::ChangedTool, QuestionKind::EscalatedActions]) {

@@ -285,7 +285,7 @@ fn a_full_limit_comes_first_and_is_not_the_word_of_the_agent() {
         ],
     );
     assert!(!page.contains("Note, in the agent’s words"));
-    assert!(page.matches("Execute the call anyway").count() >= 3 && !page.contains("Return it"), "{page}");
+    assert!(page.matches("Make the call anyway").count() >= 3 && !page.contains("Return it"), "{page}");
     assert_has(&payouts.0.page(&caller("olga"), "/processes/payout"), &["0 calls of 0 calls used"]);
 }
 
@@ -334,7 +334,7 @@ fn an_objection_stops_the_return_that_would_release_a_call() {
     assert!(stopped.status == StatusCode::CONFLICT && payouts.is_open(&run));
     assert_order(
         &stopped.html(),
-        &["Nothing was decided", "DO NOT PAY", "This is about these calls", ">Execute the call anyway<"],
+        &["Nothing was decided", "DO NOT PAY", "This is about these calls", ">Make the call anyway<"],
     );
     assert_eq!(allow(&stopped.html()).status, StatusCode::SEE_OTHER);
 }
@@ -350,7 +350,7 @@ fn the_page_offers_each_person_her_own_answers() {
     };
     let page = payouts.0.page(&member("mira"), &address);
     assert_eq!(choices(&page), ["failed"]);
-    assert_has(&page, &["Not open to you: Execute the call anyway", "its process is protected"]);
+    assert_has(&page, &["Not open to you: Make the call anyway", "its process is protected"]);
 
     let page = payouts.0.page(&member("max"), &address);
     assert_eq!(choices(&page), ["returned", "made_by_hand", "completed", "failed"]);
