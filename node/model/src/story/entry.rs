@@ -1,5 +1,7 @@
 //! One act in a run with its facts, and the words for it.
 
+use std::collections::BTreeMap;
+
 use agentprocess::json::Object;
 use quorate_proto::titles::Titles;
 
@@ -20,6 +22,9 @@ pub struct Entry {
     /// Who acted, or `None` for the server.
     pub by: Option<Actor>,
     pub facts: Vec<Fact>,
+    /// Plain words for the lines with the raw arguments of an action, by their text, such as “Executed: Refund €48.00”.
+    /// They come from the `headline` of the action's rule.
+    pub plain_lines: BTreeMap<String, String>,
     /// Whether a rejection or an amendment has made this result or approval void.
     pub is_superseded: bool,
 }
@@ -137,6 +142,13 @@ impl Act {
         matches!(self, Self::TimedOut | Self::GivenBack | Self::Interrupted)
     }
 
+    /// Whether a person has decided about a step, a call or the run.
+    pub fn is_decision(&self) -> bool {
+        matches!(self, Self::Approved | Self::Rejected | Self::Failed | Self::Returned | Self::Cancelled)
+            || matches!(self, Self::ActionCorrected | Self::ActionsLeftOut | Self::ActionSkipped | Self::MadeByHand)
+            || matches!(self, Self::AllowedFirst | Self::CallSettled | Self::CallFreed | Self::SecondEffect)
+    }
+
     pub(super) fn completes_step(&self) -> bool {
         matches!(self, Self::Done | Self::Approved | Self::Rejected | Self::Failed)
     }
@@ -149,7 +161,8 @@ impl Entry {
             Act::Started => "started",
             Act::Claimed => "claimed",
             Act::TimedOut => "not completed in time",
-            Act::GivenBack | Act::Returned => "given back",
+            Act::GivenBack => "claim released",
+            Act::Returned => "returned",
             Act::Interrupted | Act::NotAccepted => "not completed",
             Act::Escalated => "escalated",
             Act::Submitted => "submitted",
@@ -174,12 +187,12 @@ impl Entry {
             Act::Confirmed => "confirmed after a restore",
             Act::CallEnded => "outcome of a call reported",
             Act::CallFreed => "call freed",
-            Act::CallSettled => "call settled",
+            Act::CallSettled => "call reconciled",
             Act::ActionSkipped => "action skipped",
             Act::ActionCorrected => "action corrected",
             Act::ActionsLeftOut => "actions left out",
             Act::CallAnnounced => "possible call of another cluster found",
-            Act::MadeByHand => "action made by hand",
+            Act::MadeByHand => "action executed by hand",
             Act::AllowedFirst => "call allowed, as the first of two people,",
             Act::SecondEffect => "second effect requested",
             Act::Asked => "question",

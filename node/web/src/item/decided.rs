@@ -85,7 +85,7 @@ impl ClosedWorkItem {
         let act = match self.0.what {
             Closing::Approved => "approved",
             Closing::Rejected => "rejected",
-            Closing::Returned => "gave back",
+            Closing::Returned => "returned",
             Closing::Skipped => "skipped an action of",
             Closing::MadeByHand => "recorded an action by hand for",
             Closing::Answered => "allowed a call of",

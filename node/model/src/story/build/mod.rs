@@ -26,7 +26,7 @@ const POSSIBLY_TWICE: &str = "Possibly done twice";
 pub(super) const READ: &str = "Read";
 pub(super) const REFUSED_CALL: &str = "Refused call";
 pub(super) const ATTEMPTED: &str = "Attempted";
-pub(super) const REPEATED_CALL: &str = "Not made again";
+pub(super) const REPEATED_CALL: &str = "Not executed again";
 pub(super) const RECEIPT: &str = "Receipt issued";
 
 pub(super) fn from_journal(changes: &[Change], wording: Wording<'_>) -> Vec<Entry> {
@@ -104,6 +104,7 @@ impl Wording<'_> {
             act,
             by,
             facts: Vec::new(),
+            plain_lines: BTreeMap::new(),
             is_superseded: false,
         }
     }
@@ -133,6 +134,8 @@ struct OpenClaim {
     has_called_tools: bool,
     /// The numbers of the calls that it has made, or knows to be done.
     calls: Vec<u64>,
+    /// The headlines of its calls, by their number.
+    headlines: BTreeMap<u64, String>,
     actions: TryActions,
 }
 
@@ -269,9 +272,7 @@ impl Builder<'_> {
             EventKind::CallOmitted { tool } => self.omit_call(step, tool),
             EventKind::ReceiptIssued { expires_at } => self.add_receipt(change, step, expires_at),
             EventKind::CallFreed(call) => self.free_call(change, event, call),
-            EventKind::ActionProposed { call, .. } if !is_amendment(change) => {
-                self.open_try(change, step).add_proposal(call, wording.time);
-            }
+            EventKind::ActionProposed { call, .. } => self.add_proposal(change, step, call),
             EventKind::ActionsAmended(amendment) => self.amend(change, event, amendment),
             EventKind::ActionSkipped { action, tool, note } => self.skip_action(change, event, *action, tool, note),
             EventKind::ActionsWithdrawn { actions } => {
@@ -296,7 +297,6 @@ impl Builder<'_> {
             // The events around these tell all about them.
             EventKind::Passed
             | EventKind::Answered(_)
-            | EventKind::ActionProposed { .. }
             | EventKind::ApprovalsVoided { .. }
             | EventKind::ToolDescribed { .. }
             | EventKind::RefusalExplained(_)
@@ -333,6 +333,7 @@ impl Builder<'_> {
                 report: String::new(),
                 has_called_tools: false,
                 calls: Vec::new(),
+                headlines: BTreeMap::new(),
                 actions: TryActions::default(),
             }
         })

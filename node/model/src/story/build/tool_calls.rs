@@ -7,11 +7,11 @@ use quorate_proto::tools::{CallAnswer, CallOutcome};
 use quorate_proto::views::{CallEvent, Objection};
 use quorate_views::Lenient;
 
+use super::amendments::is_amendment;
 use super::{ATTEMPTED, Builder, OpenClaim, POSSIBLY_TWICE, READ, RECEIPT, REFUSED_CALL, REPEATED_CALL};
 use crate::story::calls::StepCalls;
 use crate::story::entry::CALL;
 use crate::story::{Act, Fact, actions};
-use crate::view::shown::AnyFormat;
 use crate::view::{Change, Event, EventKind, tool_calls};
 
 const NO_OUTCOME: &str = " → unknown";
@@ -19,10 +19,6 @@ const NO_OUTCOME: &str = " → unknown";
 impl OpenClaim {
     pub(super) fn add_read(&mut self, call: &CallEvent) {
         self.entry.line(READ, format!("{} → {}", tool_calls::text(call), tool_calls::outcome_text(call, false)));
-    }
-
-    pub(super) fn add_proposal(&mut self, call: &CallEvent, format: AnyFormat<'_>) {
-        self.actions.propose(&mut self.entry, call, format);
     }
 
     /// Returns false if the try has no line for this call.
@@ -34,6 +30,9 @@ impl OpenClaim {
             self.entry.facts.remove(position);
         } else if let Fact::Line { text, .. } = &mut self.entry.facts[position] {
             text.replace_range(text.len() - NO_OUTCOME.len().., &format!(" → {outcome}"));
+            if let Some(headline) = self.headlines.remove(&number).filter(|_| made_action.is_some()) {
+                self.entry.plain_lines.insert(text.clone(), format!("Executed: {headline}"));
+            }
         }
         if let Some(action) = made_action {
             self.actions.add_made(action);
@@ -63,17 +62,32 @@ impl Builder<'_> {
         }
     }
 
+    pub(super) fn add_proposal(&mut self, change: &Change, step: &str, call: &CallEvent) {
+        self.actions.displays.extend(call.action.zip(call.display.clone()));
+        if !is_amendment(change) {
+            let format = self.wording.time;
+            let open = self.open_try(change, step);
+            open.actions.propose(&mut open.entry, call, format);
+        }
+    }
+
     pub(super) fn add_call(&mut self, change: &Change, step: &str, call: &CallEvent) {
         self.calls_of(step).begin(call, CallState::Unknown);
         let allowed_by: Vec<_> = call.rule().overriders().map(self.wording.name).collect();
+        let display = call.action.and_then(|action| self.actions.displays.get(&action).cloned());
+        let format = self.wording.time;
         let open = self.open_try(change, step);
+        if open.actions.has_room() {
+            let headline = tool_calls::headline(&CallEvent { display, ..call.clone() }, format);
+            open.headlines.extend(headline.map(|headline| (call.number(), headline)));
+        }
         open.calls.push(call.number());
         open.has_called_tools = true;
         open.entry.line(CALL, format!("{}. {}{NO_OUTCOME}", call.number(), actions::call_text(call)));
         if !allowed_by.is_empty() {
             let people = allowed_by.join(" and ");
             open.entry.line(
-                "Made anyway",
+                "Executed anyway",
                 format!("The server had stopped call {}, and {people} allowed it.", call.number()),
             );
         }
@@ -116,7 +130,7 @@ impl Builder<'_> {
         if self.calls_of(step).learn(number, news)
             && let Some(entry) = self.entries.last_mut()
         {
-            let text = format!("Call {number} was made again after a person had said that it did not happen.");
+            let text = format!("Call {number} was retried after a person had said that it did not happen.");
             entry.facts.push(Fact::Warning { label: POSSIBLY_TWICE, text });
         }
     }
@@ -143,7 +157,7 @@ impl Builder<'_> {
             Some(CallAnswer::NotHappened) => (Act::CallSettled, "It did not happen", "Note"),
             Some(CallAnswer::Skip) => (Act::CallSettled, "It did not happen, and is skipped", "Note"),
             _ if call.needs_second_person() => (Act::SecondEffect, "A second person must agree", "Reason"),
-            Some(CallAnswer::Again) | None => (Act::SecondEffect, "It may be made once more", "Reason"),
+            Some(CallAnswer::Again) | None => (Act::SecondEffect, "It may be executed once more", "Reason"),
         };
         let step = event.step.as_deref().unwrap_or_default();
         let action = self.calls_of(step).action(call.number()).map(|action| format!(" (action {action})"));
@@ -160,7 +174,7 @@ impl Builder<'_> {
     pub(super) fn omit_call(&mut self, step: &str, tool: &str) {
         if let Some(done) = self.entries.iter_mut().rfind(|entry| entry.step.as_deref() == Some(step)) {
             let text = format!("The record has no successful call of {tool}.");
-            done.facts.push(Fact::Warning { label: "The call was not made", text });
+            done.facts.push(Fact::Warning { label: "The call was not executed", text });
         }
     }
 
@@ -180,7 +194,7 @@ impl Builder<'_> {
     pub(super) fn add_not_made(&mut self) {
         if self.entries.first().is_some_and(|entry| entry.act == Act::Started) {
             let called: BTreeSet<_> = self.calls.values().flat_map(StepCalls::called_actions).collect();
-            self.add_consequence("Not made", actions::numbers(&self.actions.not_made(&called)));
+            self.add_consequence("Not executed", actions::numbers(&self.actions.not_made(&called)));
         }
     }
 

@@ -37,12 +37,16 @@ impl Payouts {
         Self(site)
     }
 
-    pub(super) fn call(&self, tool: &str, fields: &str) -> Value {
+    pub(super) fn answer(&self, tool: &str, fields: &str) -> Value {
         let mut agent = caller("a1");
         agent.grant(Grant::Journal);
         agent.grant(Grant::Actions);
         let arguments = format!(r#"{{{fields},"requestId":"{}"}}"#, uuid::Uuid::new_v4());
-        let answer = value(&wait(self.0.server.api.call(&agent, tool, arguments)).unwrap());
+        value(&wait(self.0.server.api.call(&agent, tool, arguments)).unwrap())
+    }
+
+    pub(super) fn call(&self, tool: &str, fields: &str) -> Value {
+        let answer = self.answer(tool, fields);
         at(&answer, "data").unwrap_or_else(|| panic!("{answer}")).clone()
     }
 
@@ -97,7 +101,7 @@ impl Payouts {
 const BALLOT: &str = r#"id="ballot""#;
 const NOTHING: &[&str] = &[];
 
-fn between<'a>(html: &'a str, start: &str, end: &str) -> &'a str {
+pub(super) fn between<'a>(html: &'a str, start: &str, end: &str) -> &'a str {
     html.split_once(start).unwrap_or_else(|| panic!("no {start} in {html}")).1.split_once(end).unwrap().0
 }
 
@@ -112,7 +116,7 @@ pub(super) fn arguments(html: &str) -> Vec<String> {
 }
 
 #[track_caller]
-fn assert_order(html: &str, parts: &[&str]) {
+pub(super) fn assert_order(html: &str, parts: &[&str]) {
     let text = unescape(html);
     parts
         .iter()
@@ -253,7 +257,7 @@ fn after_a_rework_she_sees_what_changed_and_later_what_was_done() {
         let page = payouts.0.page(&caller("olga"), path);
         assert_order(
             between(&page, r#"id="actions""#, "</section>"),
-            &[">Done<", "R-3", ">Failed<", "R-2", ">Not made yet<"],
+            &[">Done<", "R-3", ">Failed<", "R-2", ">Not executed yet<"],
         );
     }
     assert_has(&payouts.0.page(&caller("olga"), &escalated), &[">Skip it<", "its normal outcome"]);
@@ -281,7 +285,7 @@ fn a_full_limit_comes_first_and_is_not_the_word_of_the_agent() {
         ],
     );
     assert!(!page.contains("Note, in the agent’s words"));
-    assert!(page.matches("Make the call anyway").count() >= 3 && !page.contains("Give it back"), "{page}");
+    assert!(page.matches("Make the call anyway").count() >= 3 && !page.contains("Return it"), "{page}");
     assert_has(&payouts.0.page(&caller("olga"), "/processes/payout"), &["0 calls of 0 calls used"]);
 }
 
@@ -365,7 +369,7 @@ fn the_page_offers_each_person_her_own_answers() {
     for _double_click in 0..2 {
         assert_eq!(by_hand("T-4711").status, StatusCode::SEE_OTHER);
     }
-    assert_has(&payouts.page(&format!("/runs/{run}")), &["first of two people", "action made by hand", "T-4711"]);
+    assert_has(&payouts.page(&format!("/runs/{run}")), &["first of two people", "action executed by hand", "T-4711"]);
 }
 
 #[test]
