@@ -249,7 +249,7 @@ impl Turn {
             MoveKind::Approve => "Approve",
             MoveKind::Reject => "Reject",
             MoveKind::Accept => "Accept the checked work",
-            MoveKind::Return => "Give it back",
+            MoveKind::Return => "Return it",
             MoveKind::Fail => "End the run as failed",
             MoveKind::Event => "Send the event",
             MoveKind::Skip if self.event.is_some() => "Let it time out",

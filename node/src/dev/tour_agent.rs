@@ -89,7 +89,7 @@ impl ReadyStep {
     async fn submit(&self, mcp: &Mcp, claim: &Value) -> anyhow::Result<()> {
         let summary = if self.0.step_id == "pay" {
             self.pay(mcp, claim).await?;
-            "The approved calls are made."
+            "The approved calls are executed."
         } else {
             self.propose(mcp, claim).await?;
             "The cup arrived broken, so I propose its price. (I am a script, not a model.)"

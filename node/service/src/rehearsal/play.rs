@@ -94,7 +94,7 @@ impl<'a> Player<'a> {
             MoveKind::Accept => ("accepted the checked work of", Decision::Completed(candidate(item.as_ref()))),
             MoveKind::Approve => ("approved", Decision::Approved { note: given.clone() }),
             MoveKind::Reject => ("rejected", Decision::Rejected { note: note()? }),
-            MoveKind::Return => ("gave back", Decision::Returned { note: note()? }),
+            MoveKind::Return => ("returned", Decision::Returned { note: note()? }),
             MoveKind::Fail => ("ended the run at", Decision::Failed { note: note()? }),
         };
         let item = item.ok_or_else(|| Fatal("a step without a work item offers a decision".to_owned()))?;
