@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::issue_list::{IssueList, truncate_for_issue};
+use crate::issue_words::{EXPECTED, EXPECTED_ONE_OF, MISSING, NOT_DECLARED, PERSON};
 use crate::json::{Object, Value};
 use crate::model::{FieldType, Fields, ValueSchema};
 use crate::person::is_valid_person;
@@ -22,7 +23,7 @@ impl Fields {
             match values.get(field.name.as_str()) {
                 Some(value) => field.schema.validate(&path, value, issues),
                 None if field.schema.optional => {}
-                None => issues.add(format!("{path}: missing")),
+                None => issues.add(format!("{path}: {MISSING}")),
             }
         }
         let declared: BTreeSet<&str> = self.declared.iter().map(|f| f.name.as_str()).collect();
@@ -30,7 +31,7 @@ impl Fields {
             if issues.is_full() {
                 return;
             }
-            issues.add(format!("{prefix}.{}: not declared", truncate_for_issue(name)));
+            issues.add(format!("{prefix}.{}: {NOT_DECLARED}", truncate_for_issue(name)));
         }
     }
 }
@@ -45,11 +46,11 @@ impl ValueSchema {
 
     fn validate(&self, path: &str, value: &Value, issues: &mut IssueList) {
         if !self.kind.matches(value) {
-            return issues.add(format!("{path}: expected {}", self.kind.expected()));
+            return issues.add(format!("{path}: {EXPECTED}{}", self.kind.expected()));
         }
         if let Some(allowed) = self.one_of.as_ref().filter(|allowed| !allowed.contains(value)) {
             let names: Vec<String> = allowed.iter().map(display).collect();
-            return issues.add(format!("{path}: expected one of {}", names.join(", ")));
+            return issues.add(format!("{path}: {EXPECTED_ONE_OF}{}", names.join(", ")));
         }
         let Some(items) = &self.items else { return };
         for (i, element) in value.as_array().unwrap_or_default().iter().enumerate() {
@@ -100,7 +101,7 @@ impl FieldType {
 
     /// The name of this type in an issue. For a person it includes the required form (PERSON-VALUE).
     pub(crate) fn expected(self) -> &'static str {
-        if self == Self::Person { "person (email)" } else { self.as_str() }
+        if self == Self::Person { PERSON } else { self.as_str() }
     }
 
     /// Whether `value` has this type. Does not check list elements. `null` has no type (NULL-EMPTY).

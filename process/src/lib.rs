@@ -36,3 +36,21 @@ pub use read::hex;
 pub use similar::most_similar;
 pub use split::FILE_BYTES_MAX;
 pub use validate::is_valid_id;
+
+/// The words of an issue after its path. The protocol defines them, and programs recognize an issue by them.
+pub mod issue_words {
+    /// A declared field has no value.
+    pub const MISSING: &str = "missing";
+    /// A value has no declared field.
+    pub const NOT_DECLARED: &str = "not declared";
+    /// An argument or a kind of evidence is absent.
+    pub const REQUIRED: &str = "required";
+    /// A value has another type. The declared one follows.
+    pub const EXPECTED: &str = "expected ";
+    /// A value is not allowed. The allowed ones follow.
+    pub const EXPECTED_ONE_OF: &str = "expected one of ";
+    /// The type `person` after [`EXPECTED`].
+    pub const PERSON: &str = "person (email)";
+    /// A text is too long. The limit follows.
+    pub const OVER: &str = "over ";
+}

@@ -2,6 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+/// The words before the time limit in the error of a silent service. `quorate doctor` chooses its repair by them.
+pub const ANSWER_WITHIN: &str = "answer within";
+
 /// The error codes of §4.3.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Code {

@@ -16,6 +16,7 @@
 //! [`quorate_views::texts`].
 
 use agentprocess::FieldType;
+use agentprocess::issue_words::{EXPECTED, EXPECTED_ONE_OF, MISSING, NOT_DECLARED, OVER, PERSON, REQUIRED};
 
 pub const NO_LEADER: &str = "has no leader";
 pub const CANNOT_RESTART: &str = "cannot restart";
@@ -146,19 +147,19 @@ pub enum ArgumentIssue<'a> {
 impl<'a> ArgumentIssue<'a> {
     /// `message` is the part of the issue after its path and the colon.
     pub fn read(message: &'a str) -> Self {
-        if let Some(values) = message.strip_prefix("expected one of ") {
+        if let Some(values) = message.strip_prefix(EXPECTED_ONE_OF) {
             return Self::NotOneOf(values);
         }
-        if let Some(limit) = message.strip_prefix("over ") {
+        if let Some(limit) = message.strip_prefix(OVER) {
             return Self::TooLong(limit);
         }
         match message {
-            "missing" => Self::Missing,
-            "not declared" => Self::NotDeclared,
-            "file required" => Self::FileRequired,
-            "required" => Self::Required,
-            "expected person (email)" => Self::WrongType(FieldType::Person),
-            _ => message.strip_prefix("expected ").and_then(FieldType::from_name).map_or(Self::Other, Self::WrongType),
+            MISSING => Self::Missing,
+            NOT_DECLARED => Self::NotDeclared,
+            _ if message.strip_prefix("file ") == Some(REQUIRED) => Self::FileRequired,
+            REQUIRED => Self::Required,
+            _ if message.strip_prefix(EXPECTED) == Some(PERSON) => Self::WrongType(FieldType::Person),
+            _ => message.strip_prefix(EXPECTED).and_then(FieldType::from_name).map_or(Self::Other, Self::WrongType),
         }
     }
 }

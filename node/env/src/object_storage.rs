@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt as _};
-use quorate_proto::{FileId, Refusal, RunId};
+use quorate_proto::{ANSWER_WITHIN, FileId, Refusal, RunId};
 
 /// Opens the store with this URL, within a deadline.
 pub type OpenStore = Arc<dyn Fn(String) -> BoxFuture<'static, anyhow::Result<Arc<dyn ObjectStore>>> + Send + Sync>;
@@ -58,7 +58,7 @@ pub fn error_text(error: impl Into<anyhow::Error>) -> String {
 }
 
 async fn within<T>(limit: Duration, call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-    let silent = |_| Error::Generic { store: "object store", source: format!("no answer within {limit:?}").into() };
+    let silent = |_| Error::Generic { store: "object store", source: format!("no {ANSWER_WITHIN} {limit:?}").into() };
     tokio::time::timeout(limit, call).await.map_err(silent)?
 }
 

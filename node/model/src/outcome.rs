@@ -1,5 +1,6 @@
 //! The result of one check of `quorate doctor`.
 
+use quorate_proto::ANSWER_WITHIN;
 use serde::Serialize;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -22,10 +23,7 @@ pub struct Outcome {
 
 /// Repairs for errors that any connection can have, by the words of the system and of the HTTP and TLS libraries.
 const CONNECTION_REPAIRS: [(&[&str], &str); 7] = [
-    (
-        &["no public address", "private_addresses"],
-        "If the service is in your own network, set private_addresses to true in its settings.",
-    ),
+    (&["private_addresses"], "If the service is in your own network, set private_addresses to true in its settings."),
     (
         &["tunnel error", "proxy authentication", "unsuccessful tunnel"],
         "Check the forward proxy in HTTPS_PROXY and its credentials, or add this host to NO_PROXY.",
@@ -43,7 +41,7 @@ const CONNECTION_REPAIRS: [(&[&str], &str); 7] = [
         "Check the host name, and this machine's DNS. If only a proxy can resolve it, set HTTPS_PROXY.",
     ),
     (&["connection refused"], "Check the host and the port, and that the service or your forward proxy is running."),
-    (&["timed out", "deadline has elapsed", "answer within", "unreachable"], SILENT_REPAIR),
+    (&["timed out", "deadline has elapsed", ANSWER_WITHIN, "unreachable"], SILENT_REPAIR),
 ];
 
 const SILENT_REPAIR: &str =
@@ -84,7 +82,10 @@ mod tests {
         for (error, expected) in [
             ("client error (Connect): invalid peer certificate: UnknownIssuer", "SSL_CERT_FILE"),
             ("invalid peer certificate: certificate expired", "expiry date"),
-            ("dns error: mail.example has no public address", "private_addresses"),
+            (
+                "dns error: mail.example has no public address; private ones need the setting private_addresses",
+                "private_addresses",
+            ),
             ("dns error: failed to lookup address information", "DNS"),
             ("tunnel error: proxy authentication required", "NO_PROXY"),
             ("tcp connect error: Connection refused (os error 111)", "the port"),

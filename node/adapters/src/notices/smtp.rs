@@ -14,6 +14,7 @@ use lettre::transport::smtp::client::{AsyncSmtpConnection, Tls, TlsParameters};
 use lettre::transport::smtp::extension::ClientId;
 use lettre::transport::smtp::{Error, SMTP_PORT, SUBMISSION_PORT, SUBMISSIONS_PORT};
 use quorate_env::delivery::{DeliveryError, MAIL_CONNECTIONS_MAX};
+use quorate_proto::ANSWER_WITHIN;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::{Instant, timeout};
 
@@ -101,15 +102,16 @@ impl SmtpServer {
             }
             Ok::<_, String>(connection)
         };
-        let silent = |_| format!("the mail server {} did not answer within {MAIL_TIMEOUT:?}", self.host);
+        let silent = |_| format!("the mail server {} did not {ANSWER_WITHIN} {MAIL_TIMEOUT:?}", self.host);
         let mut connection = timeout(MAIL_TIMEOUT, Box::pin(log_in)).await.map_err(silent)??;
         let _ = timeout(QUIT_TIMEOUT, connection.abort()).await;
         Ok(())
     }
 
     pub(super) async fn send(&self, message: &Message) -> Result<(), DeliveryError> {
-        let silent =
-            |_| DeliveryError::Failed(format!("the mail server {} did not answer within {MAIL_TIMEOUT:?}", self.host));
+        let silent = |_| {
+            DeliveryError::Failed(format!("the mail server {} did not {ANSWER_WITHIN} {MAIL_TIMEOUT:?}", self.host))
+        };
         let _permit = timeout(MAIL_TIMEOUT, self.connections.acquire()).await.map_err(silent)?;
         let mut connection = timeout(MAIL_TIMEOUT, Box::pin(self.submit(message))).await.map_err(silent)??;
         // The message is accepted, whatever happens now.

@@ -115,6 +115,11 @@ pub(crate) fn relative(time: &str) -> String {
     distance(at.0 - system_time().0)
 }
 
+/// Whether a time is at least a minute ago.
+pub(crate) fn is_past(time: &str) -> bool {
+    Timestamp::parse(time).is_some_and(|at| system_time().0 - at.0 >= MINUTE_MS)
+}
+
 fn distance(ms: i64) -> String {
     let minutes = ms.abs() / MINUTE_MS;
     let text = match minutes {

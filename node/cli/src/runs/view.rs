@@ -9,7 +9,7 @@ use quorate_model::view::{Ended, Journal, Run, RunContext, RunView, WorkItem, wi
 
 use super::story::StoryText;
 use crate::client::mcp::Mcp;
-use crate::output::terminal::{Colour, line, paint, plain, relative, table};
+use crate::output::terminal::{Colour, is_past, line, paint, plain, relative, table};
 
 /// The body of a run's process, and the names of its people. Without them, a command still works with ids.
 pub(crate) async fn context(mcp: &Mcp, run: &str) -> RunContext {
@@ -94,9 +94,9 @@ pub(crate) fn item_text(
     let process = context.titles.process.as_ref().unwrap_or(&view.run.process);
     let title =
         format!("{}: {}", line(process), line(context.titles.steps.get(&item.step_id).unwrap_or(&item.step_id)));
-    let due = item.due.as_deref().map(relative).map_or_else(String::new, |due| {
-        let colour = if due.ends_with("ago") { Colour::Red } else { Colour::Bold };
-        format!(", due {}", paint(colour, &due))
+    let due = item.due.as_deref().map_or_else(String::new, |due| {
+        let colour = if is_past(due) { Colour::Red } else { Colour::Bold };
+        format!(", due {}", paint(colour, &relative(due)))
     });
     let mut text = format!("{}\n{} for {}{due}\n", paint(Colour::Bold, &title), item.id, assignee(item, context));
     // Writing to a string cannot fail.

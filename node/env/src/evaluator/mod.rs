@@ -57,6 +57,6 @@ pub enum EvaluatorError {
     TooLarge(usize),
     #[error("unexpected response: {0}")]
     Unexpected(String),
-    #[error("no answer within {0:?}")]
+    #[error("no {words} {0:?}", words = quorate_proto::ANSWER_WITHIN)]
     TimedOut(Duration),
 }

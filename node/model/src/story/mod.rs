@@ -20,6 +20,7 @@ use crate::view::{Change, RunView};
 
 pub use actions::PROPOSED;
 pub use briefing::Briefing;
+pub use build::{BOOKKEEPING, FOLDED};
 pub use entry::{Act, Actor, Entry, Fact};
 
 /// A short story keeps this many of the latest tries without a result, and of the latest progress notes, reads and refused

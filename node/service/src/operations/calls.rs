@@ -235,7 +235,7 @@ impl Operations {
 fn required(field: &str, text: &str) -> Result<String, Refusal> {
     let text = text.trim();
     if text.is_empty() {
-        return Err(invalid(vec![format!("{field}: required")]));
+        return Err(invalid(vec![format!("{field}: {}", agentprocess::issue_words::REQUIRED)]));
     }
     if text.chars().count() > NOTE_CHARS_MAX {
         return Err(invalid(vec![format!("{field}: at most {NOTE_CHARS_MAX} characters")]));

@@ -17,6 +17,7 @@ use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt as _, stream};
 use quorate_cli::client::connection::{read_authorities, read_token};
 use quorate_model::outcome::Outcome;
+use quorate_proto::ANSWER_WITHIN;
 
 use super::config::File;
 use crate::config::Config;
@@ -78,7 +79,7 @@ impl<'a> Check<'a> {
 
     async fn run(self, limit: Duration) -> (String, &'static str, Outcome) {
         let outcome = tokio::time::timeout(limit, self.outcome).await;
-        let silent = |_| Outcome::call_failed(format!("no answer within {limit:?}"), "Raise --timeout.");
+        let silent = |_| Outcome::call_failed(format!("no {ANSWER_WITHIN} {limit:?}"), "Raise --timeout.");
         (self.service, self.name, outcome.unwrap_or_else(silent))
     }
 }

@@ -1,7 +1,9 @@
 //! Calls with their arguments on one sheet. The model chooses the view of each value, and these templates draw it.
 
 use askama::Template;
-use quorate_model::view::allowed::{Argument, CANNOT_BE_UNDONE, Call, Change, Headline, Line, Span, View};
+use quorate_model::view::allowed::{
+    Argument, CANNOT_BE_UNDONE, CHANGED_TAG, Call, Change, Headline, Line, NEW_TAG, Span, View,
+};
 
 use super::controls::{ActionCheckbox, Controls, Correction};
 
@@ -112,7 +114,7 @@ fn tag_class(call: &Call) -> &'static str {
     match (call.state.as_str(), call.tag) {
         ("done", _) => "now",
         ("failed" | "unknown", _) => "late",
-        ("running", _) | (_, Some("New" | "Changed")) => "wait",
+        ("running", _) | (_, Some(NEW_TAG | CHANGED_TAG)) => "wait",
         _ => "off",
     }
 }

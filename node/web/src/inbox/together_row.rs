@@ -22,6 +22,8 @@ use crate::item::take::DecisionEligibility;
 use crate::time::Clock;
 use crate::visitor::Visitor;
 
+/// The heading of the first column.
+const REQUESTER_LABEL: &str = "Requester";
 /// Maximum length of a cell, in characters.
 const CELL_MAX: usize = 2000;
 /// Maximum number of rows for what one item allows: its calls and their arguments.
@@ -72,7 +74,7 @@ impl Row {
         let story = Story::new(&run.view, &changes, Wording { name: &str::to_owned, time: clock });
         let objection = objections(&standing, &changes, &target.step, &caller.id, names).into_iter().next();
         let (mut cells, data_sums) = data(&run, clock);
-        cells.insert(0, ("Requester".to_owned(), names.of(&run.view.run.started_by)));
+        cells.insert(0, (REQUESTER_LABEL.to_owned(), names.of(&run.view.run.started_by)));
         let has_long_cell = cells.iter().any(|(_, text)| text.chars().nth(CELL_MAX).is_some());
         let other = story
             .needs_own_page(&target.step)
@@ -135,7 +137,7 @@ fn data(run: &Run, clock: &Clock) -> (Vec<(String, String)>, Sums) {
         for (name, value) in shown::as_declared(declared, values).iter() {
             let file = run.view.input_files.get(name).filter(|_| step.is_none()).map(|file| file.name.clone());
             let mut label = clock.titles.field(name) + &source;
-            while label == "Requester" || cells.iter().any(|(taken, _)| *taken == label) {
+            while label == REQUESTER_LABEL || cells.iter().any(|(taken, _)| *taken == label) {
                 label.push('′');
             }
             cells.push((label, file.unwrap_or_else(|| shown::field(declared, name, value, clock))));

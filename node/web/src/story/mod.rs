@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicUsize;
 use agentprocess::time::Timestamp;
 use agentprocess::{Fields, Process};
 use askama::Template;
-use quorate_model::story::{self, Act, Actor, Fact, Story};
+use quorate_model::story::{self, Act, Actor, BOOKKEEPING, FOLDED, Fact, Story};
 use quorate_model::view::{RunView, Verdict};
 use quorate_service::api::{FileInfos, Names};
 
@@ -20,13 +20,6 @@ pub(crate) use values::{LabeledValue, size};
 
 /// The label of an agent's text. A person who decides must not take a claim of an agent for a fact.
 const BY_AGENT: &str = "in the agent’s words";
-
-/// The labels of the lines that the page of a decision folds away. It shows the actions in a section of their own.
-const FOLDED: [&str; 7] =
-    ["Attempted", "Claimed", "Assigned to", "Next", "Proposed", "Final proposal", "Shown for approval"];
-
-/// The labels of the lines that the timeline shows only with its details, besides those of [`FOLDED`] that are no proposals.
-const BOOKKEEPING: [&str; 3] = ["Decided about", "Read", "Receipt issued"];
 
 /// Shows the story and the data of one run.
 pub(crate) struct Reader<'a> {
@@ -112,10 +105,8 @@ impl Reader<'_> {
 
     /// Renders an entry for the timeline: with its actions in plain words, and with the bookkeeping marked.
     pub(crate) fn in_timeline(&self, told: &story::Entry) -> Entry {
-        let is_bookkeeping = |(label, text): &(&str, String)| {
-            let is_folded = FOLDED.contains(label) && *label != story::PROPOSED;
-            is_folded || BOOKKEEPING.contains(label) || told.plain_lines.contains_key(text)
-        };
+        let is_bookkeeping =
+            |(label, text): &(&str, String)| BOOKKEEPING.contains(label) || told.plain_lines.contains_key(text);
         let mut entry = self.entry(told);
         for block in std::mem::take(&mut entry.blocks) {
             let Block::Lines(lines) = block else {

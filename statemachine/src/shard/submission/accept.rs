@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use agentprocess::issue_words::REQUIRED;
 use agentprocess::json::Object;
 use agentprocess::{IssueList, Next, Process, Route, StepIndex, Target, Work, truncate_for_issue};
 use quorate_proto::released_texts::EVIDENCE_ISSUE;
@@ -94,7 +95,7 @@ fn check_evidence(work: &Work, given: &[Evidence], issues: &mut IssueList) {
     let mut checked = BTreeSet::new();
     for kind in work.evidence.iter().flatten().filter(|kind| checked.insert(**kind)) {
         if !given.iter().any(|e| e.kind == *kind) {
-            issues.add(format!("evidence: {kind} required"));
+            issues.add(format!("evidence: {kind} {REQUIRED}"));
         }
     }
     for item in given {

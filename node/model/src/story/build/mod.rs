@@ -28,6 +28,20 @@ pub(super) const REFUSED_CALL: &str = "Refused call";
 pub(super) const ATTEMPTED: &str = "Attempted";
 pub(super) const REPEATED_CALL: &str = "Not executed again";
 pub(super) const RECEIPT: &str = "Receipt issued";
+const CLAIMED: &str = "Claimed";
+const ASSIGNED_TO: &str = "Assigned to";
+const NEXT: &str = "Next";
+const FINAL_PROPOSAL: &str = "Final proposal";
+const SHOWN_FOR_APPROVAL: &str = "Shown for approval";
+const DECIDED_ABOUT: &str = "Decided about";
+
+/// The labels of the lines that the page of a decision folds away. It shows the actions in a section of their own.
+pub const FOLDED: [&str; 7] =
+    [ATTEMPTED, CLAIMED, ASSIGNED_TO, NEXT, actions::PROPOSED, FINAL_PROPOSAL, SHOWN_FOR_APPROVAL];
+
+/// The labels of the lines that the timeline shows only with its details.
+pub const BOOKKEEPING: [&str; 9] =
+    [ATTEMPTED, CLAIMED, ASSIGNED_TO, NEXT, FINAL_PROPOSAL, SHOWN_FOR_APPROVAL, DECIDED_ABOUT, READ, RECEIPT];
 
 pub(super) fn from_journal(changes: &[Change], wording: Wording<'_>) -> Vec<Entry> {
     let mut builder = Builder {
@@ -172,9 +186,9 @@ impl Builder<'_> {
                 let hash = Fact::Hash { label: "Hash of the process", hash: started.hash.clone() };
                 self.push(change, event, Act::Started, &change.by).facts.push(hash);
             }
-            EventKind::Reached { .. } => self.add_consequence("Next", wording.time.titles().step(step)),
+            EventKind::Reached { .. } => self.add_consequence(NEXT, wording.time.titles().step(step)),
             EventKind::WorkItemOpened { assigned_to: to } => {
-                self.add_consequence("Assigned to", (wording.name)(to.name()));
+                self.add_consequence(ASSIGNED_TO, (wording.name)(to.name()));
             }
             EventKind::Claimed { .. } => self.open_try(change, step).claimed = wording.moment(&change.at),
             EventKind::Renewed { progress, .. } => self.add_progress(change, step, progress.as_deref()),
@@ -284,10 +298,7 @@ impl Builder<'_> {
                     .events
                     .iter()
                     .any(|other| other.step == event.step && matches!(other.kind, EventKind::Escalated(_)));
-                self.add_consequence(
-                    if is_question { "About" } else { "Shown for approval" },
-                    actions::numbers(actions),
-                );
+                self.add_consequence(if is_question { "About" } else { SHOWN_FOR_APPROVAL }, actions::numbers(actions));
                 self.actions.shown.insert(step.to_owned(), actions.clone());
             }
             EventKind::Commented(comment) => self.add_comment(change, event, comment),
@@ -392,7 +403,7 @@ impl Builder<'_> {
             *self.lost.entry(step.to_owned()).or_default() += 1;
         }
         add_facts(&mut open.entry);
-        open.entry.line("Claimed", std::mem::take(&mut open.claimed));
+        open.entry.line(CLAIMED, std::mem::take(&mut open.claimed));
         self.entries.push(Entry { at: change.at.clone(), act, ..open.into_entry() });
     }
 
@@ -417,7 +428,7 @@ impl Builder<'_> {
             open.progress = None;
         }
         self.conclude(change, event, Act::Escalated, &change.by, |entry| {
-            entry.said("Note", Some(note)).line("Assigned to", group);
+            entry.said("Note", Some(note)).line(ASSIGNED_TO, group);
         });
     }
 
@@ -433,7 +444,7 @@ impl Builder<'_> {
         });
         let shown = actions::numbers(&self.actions.shown.remove(step).unwrap_or_default());
         self.conclude(change, event, Act::of(record), &record.by, |entry| {
-            entry.line("Decided about", shown).record(record, titles).facts.extend(warning);
+            entry.line(DECIDED_ABOUT, shown).record(record, titles).facts.extend(warning);
         });
     }
 

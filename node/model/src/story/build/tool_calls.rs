@@ -8,7 +8,9 @@ use quorate_proto::views::{CallEvent, Objection};
 use quorate_views::Lenient;
 
 use super::amendments::is_amendment;
-use super::{ATTEMPTED, Builder, OpenClaim, POSSIBLY_TWICE, READ, RECEIPT, REFUSED_CALL, REPEATED_CALL};
+use super::{
+    ATTEMPTED, Builder, FINAL_PROPOSAL, OpenClaim, POSSIBLY_TWICE, READ, RECEIPT, REFUSED_CALL, REPEATED_CALL,
+};
 use crate::story::calls::StepCalls;
 use crate::story::entry::CALL;
 use crate::story::{Act, Fact, actions};
@@ -181,7 +183,7 @@ impl Builder<'_> {
     /// Adds the finally proposed actions to the entry of a completed step.
     pub(super) fn fix_actions(&mut self, step: &str, numbers: &[u64]) {
         if let Some(done) = self.entries.iter_mut().rfind(|entry| entry.step.as_deref() == Some(step)) {
-            done.line("Final proposal", actions::numbers(numbers));
+            done.line(FINAL_PROPOSAL, actions::numbers(numbers));
             // A step that has only read and proposed has had no effect.
             if self.calls.get(step).is_none_or(StepCalls::is_empty) {
                 done.facts.retain(|fact| !matches!(fact, Fact::Warning { label: POSSIBLY_TWICE, .. }));

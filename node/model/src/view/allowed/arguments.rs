@@ -14,7 +14,7 @@ use quorate_proto::money::{AmountRule, Doubt, Money};
 use super::diff::Differ;
 use super::kinds::KindHint;
 use super::place::{self, ArgumentInfo, PathPart, Rule, name, pointer, quoted_unless_plain};
-use super::row::{ArgumentOrigin, HIDDEN};
+use super::row::{ArgumentOrigin, EMPTY, HIDDEN, THE_FIELD, THE_RESULT};
 use super::{Argument, Call, Input, Name, Sums, View, is_long, joined, kinds};
 use crate::sentence::is_label;
 use crate::view::actions::Action;
@@ -323,14 +323,14 @@ impl<'a> ArgumentWalker<'a> {
                     self.format.locale().number(digits.as_str(), self.unit())
                 }
             }
-            Value::String(text) if text.is_empty() => "empty text".to_owned(),
+            Value::String(text) if text.is_empty() => format!("{EMPTY}text"),
             Value::String(text) => format!("“{}”", visible_lines(text)),
-            Value::Array(_) => "empty list".to_owned(),
+            Value::Array(_) => format!("{EMPTY}list"),
             Value::Object(_) => match Reference::of(value) {
-                None => "empty object".to_owned(),
-                Some(Reference { action, pointer: "" }) => format!("the result of action {action}"),
+                None => format!("{EMPTY}object"),
+                Some(Reference { action, pointer: "" }) => format!("{THE_RESULT}of action {action}"),
                 Some(Reference { action, pointer }) => {
-                    format!("the field {} of the result of action {action}", quoted_unless_plain(pointer, "_-/"))
+                    format!("{THE_FIELD}{} of the result of action {action}", quoted_unless_plain(pointer, "_-/"))
                 }
             },
         }

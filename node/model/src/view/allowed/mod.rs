@@ -37,6 +37,10 @@ pub use row::{Argument, Name, View, is_long};
 pub use sums::Sums;
 
 pub const CANNOT_BE_UNDONE: &str = "Cannot be undone";
+/// The tag of a call that a rework has added.
+pub const NEW_TAG: &str = "New";
+/// The tag of a call whose arguments a rework has changed.
+pub const CHANGED_TAG: &str = "Changed";
 /// Actions with more arguments do not share a table.
 const COLUMNS_MAX: usize = 5;
 /// A call that may be repeated more often has no useful sum.
@@ -134,7 +138,7 @@ impl Allowed {
                 allowed.sums.add(&call.sums);
             }
             if actions.is_again && action.state == "open" {
-                call.tag = call.tag.or(Some(if action.is_new { "New" } else { "As before" }));
+                call.tag = call.tag.or(Some(if action.is_new { NEW_TAG } else { "As before" }));
                 if let Some(old) = action.is_new.then(|| rework::take_replaced(action, &mut replaced)).flatten() {
                     let old = builder.action(old);
                     rework::compare(&mut call, old, &mut builder.budget.differ);

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::diff::Differ;
+use super::row::NOT_GIVEN;
 use super::{Argument, Call, View, joined};
 use crate::line_ends;
 use crate::view::actions::Action;
@@ -30,7 +31,7 @@ pub(super) fn take_replaced<'a>(new: &Action, replaced: &mut Vec<&'a Action>) ->
 }
 
 pub(super) fn compare(call: &mut Call, old: Call, differ: &mut Differ) {
-    call.tag = Some("Changed");
+    call.tag = Some(super::CHANGED_TAG);
     let before: BTreeMap<&str, &Argument> = old.arguments.iter().map(|row| (row.name.as_str(), row)).collect();
     for row in &mut call.arguments {
         let old = before.get(row.name.as_str());
@@ -38,7 +39,7 @@ pub(super) fn compare(call: &mut Call, old: Call, differ: &mut Differ) {
             continue;
         }
         row.before = match old {
-            None => Some("not given".to_owned()),
+            None => Some(NOT_GIVEN.to_owned()),
             Some(old) if old.value != row.value => Some(old.value.clone()),
             Some(old) if old.sent_as != row.sent_as => Some(old.sent_as.as_ref().unwrap_or(&old.value).clone()),
             Some(_) => None,

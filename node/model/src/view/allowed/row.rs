@@ -17,8 +17,12 @@ const CHARS_MAX: usize = 16_000;
 const LINES_MAX: usize = 200;
 /// The text that is shown in place of a secret.
 pub(super) const HIDDEN: &str = "Hidden";
+pub(super) const EMPTY: &str = "empty ";
+pub(super) const NOT_GIVEN: &str = "not given";
+pub(super) const THE_RESULT: &str = "the result ";
+pub(super) const THE_FIELD: &str = "the field ";
 /// The words for values that are no texts start like this.
-const RESERVED: [&str; 9] = ["true", "false", "null", "empty ", "not given", "the result ", "the field ", HIDDEN, "“"];
+const RESERVED: [&str; 9] = ["true", "false", "null", EMPTY, NOT_GIVEN, THE_RESULT, THE_FIELD, HIDDEN, "“"];
 
 /// One text, number, boolean, null or reference, a list of those, an empty list or object, or the two texts of an edit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

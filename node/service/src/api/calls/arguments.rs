@@ -99,7 +99,7 @@ impl Arguments {
 
     /// Refuses a missing or blank text (NOTE-BLANK).
     pub(crate) fn required_non_blank(&self, name: &str) -> Result<String, Refusal> {
-        self.non_blank(name).ok_or_else(|| invalid(vec![format!("{name}: required")]))
+        self.non_blank(name).ok_or_else(|| invalid(vec![format!("{name}: {}", agentprocess::issue_words::REQUIRED)]))
     }
 
     pub(crate) fn object(&self, name: &str) -> Option<Object> {

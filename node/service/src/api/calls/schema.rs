@@ -4,6 +4,7 @@
 //! (NUM-EXACT), reports issues in a fixed order, and uses no hash maps, whose random order would break the simulation.
 //! Tests check that the schemas use no other keywords, and compare the results with those of a complete validator.
 
+use agentprocess::issue_words::OVER;
 use agentprocess::json::{Object, Value};
 use agentprocess::{IssueList, truncate_for_issue};
 
@@ -137,7 +138,7 @@ fn validate_string(min: u64, max: Option<u64>, one_of: &[String], path: &str, s:
         issues.add(format!("{path}: one of {}", one_of.join(", ")));
     } else if length < min || max.is_some_and(|max| length > max) {
         issues.add(match (min, max) {
-            (0, Some(max)) => format!("{path}: over {max} characters"),
+            (0, Some(max)) => format!("{path}: {OVER}{max} characters"),
             (_, Some(max)) => format!("{path}: must be {min} to {max} characters"),
             (_, None) => format!("{path}: must not be empty"),
         });
