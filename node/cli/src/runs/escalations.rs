@@ -57,7 +57,7 @@ impl FreeCall {
         confirm(&format!("Free call {call} of step {step}? If it took effect, that effect can happen twice."), yes)?;
         let request = serde_json::to_string(&FreeCallRequest { step, call, reason })?;
         let print = |freed: &FreedCall| {
-            println!("Call {} no longer counts. Step {} can execute another.", freed.call, freed.step)
+            println!("Call {} no longer counts. Step {} can execute another.", freed.call, freed.step);
         };
         client.run(Method::POST, &format!("/runs/{run}/free-call"), request, print).await
     }

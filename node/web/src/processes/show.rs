@@ -101,7 +101,7 @@ pub(super) async fn show(
     let workflows = workflows_of(&source.unwrap_or_default());
     let mut profiles = process.required_profiles();
     profiles.extend((!workflows.is_empty()).then_some(WORKFLOW_PROFILE));
-    let roles = process.roles().into_iter().map(|role| {
+    let role_groups = process.roles().into_iter().map(|role| {
         let group = row.roles.get(role).cloned().unwrap_or_default();
         (visitor.clock.titles.role(role), group)
     });
@@ -120,7 +120,7 @@ pub(super) async fn show(
         schedules,
         blocked: web.api.block_reason_of(&visitor.caller.org, &name).await?,
         pauses: crate::writes::notices(&web, &visitor, &name, None).await?,
-        roles: roles.collect(),
+        roles: role_groups.collect(),
         escalations: row.escalations.clone(),
         has_agents: process.steps.iter().any(|step| step.kind_name() == "agent"),
         has_named_agents: !rules.access.agents.is_empty(),

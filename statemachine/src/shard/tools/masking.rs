@@ -176,7 +176,7 @@ impl Secrets {
                 (Reason::TEXT, value) if is_about_secret => self.hide_echoes(revision, value),
                 (Data::INPUTS, Value::Object(inputs)) => self.hide_in_inputs(inputs),
                 (Data::STEPS, Value::Object(steps)) => {
-                    steps.iter_mut().for_each(|(_, step)| self.hide_in(revision, step))
+                    steps.iter_mut().for_each(|(_, step)| self.hide_in(revision, step));
                 }
                 (Record::OUTPUT, value) if self.is_held => self.hide_echoes(revision, value),
                 (SentEvent::DATA, _) if is_event_data => {}
