@@ -1,5 +1,8 @@
 //! The replicated state machine: applies log entries to a group's state, reads it, and coordinates request ids between
 //! shards. Pure and synchronous.
+//!
+//! **A text that a command stores in a row never changes**, such as the note of an escalation or an issue in a hand-off. Otherwise,
+//! replicas of two releases would compute different rows, and stop. Other words need a new feature level.
 
 pub mod catalog;
 pub mod coordinator;

@@ -37,7 +37,7 @@ fn submit(server: &TestServer, taken: &Value, request: &str, more: &str) -> Valu
     call(server, "a1", "quorate_submit", request, &more)
 }
 
-/// If `request` starts with the id of a run, the new one is in the same shard.
+/// The run starts in the home of `request`.
 fn start(server: &TestServer, process: &str, request: &str, mode: &str) -> String {
     let rest = format!(r#","process":"{process}","inputs":{{}},"mode":"{mode}""#);
     text(&call(server, "mira", "start_run", request, &rest), "run.id")
@@ -99,7 +99,9 @@ fn a_submission_takes_the_next_step_and_keeps_its_answer_while_its_run_exists() 
     assert_eq!([text(&second, "claim.runId"), text(&second, "claim.stepId")], [&run, "b"]);
     assert_eq!(second.as_object().unwrap().iter().map(|(name, _)| name).collect::<Vec<_>>(), ["run", "steps", "claim"]);
 
-    let other = start(&server, "two", &format!("{run}:s"), "live");
+    let shard = run.parse::<RunId>().unwrap().0.shard;
+    let request = (0..100).map(|n| format!("e{n}")).find(|id| server.api.home_of("demo", id) == shard);
+    let other = start(&server, "two", &request.unwrap(), "live");
     let third = submit(&server, &second, "w2", r#","take":{}"#);
     assert_eq!([text(&third, "run.state"), text(&third, "claim.runId")], ["ended", &other]);
     cancel(&server, 0, other.parse().unwrap());
