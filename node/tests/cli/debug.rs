@@ -67,7 +67,7 @@ async fn a_bundle_has_what_support_needs_and_no_secrets() {
     let claim = tool(&dev, &agent, "claim", json!({ "runId": id, "stepId": "a", "requestId": "2" })).await;
     let escalate = json!({ "token": claim["data"]["token"], "note": "help", "requestId": "3" });
     assert_eq!(tool(&dev, &agent, "escalate", escalate).await["ok"], true);
-    while !["notification", "traces"].iter().all(|text| server.log().contains(text)) {
+    while !["operator alerts", "traces"].iter().all(|text| server.log().contains(text)) {
         assert!(started.elapsed() < Duration::from_mins(1), "{}", server.log());
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
@@ -107,7 +107,7 @@ async fn a_bundle_has_what_support_needs_and_no_secrets() {
         ("node.json", "\"lease_s\": 77"),
         ("node.json", "http://127.0.0.1:1/(hidden)"),
         ("log.txt", "serving"),
-        ("log.txt", "notification"),
+        ("log.txt", "operator alerts"),
     ] {
         assert!(files[name].contains(part), "{name} has no {part}: {}", files[name]);
     }

@@ -56,9 +56,18 @@ async fn the_page_lists_what_is_left_for_each_person() {
     browser.server.groups.set_store(GroupId::Catalog, catalog);
 
     let page = browser.show(Operator, "/restored").await;
-    let tasks = ["2 tasks are left.", "s3://secret", "1. Release", "2. Cancel or confirm 1 run", "Do task 1 first."];
+    let tasks = [
+        "2 tasks are left.",
+        "s3://secret",
+        "1. End maintenance mode",
+        "2. Cancel or confirm 1 run",
+        "Do task 1 first.",
+    ];
     assert_in_order(&page, &tasks);
     let page = browser.show(OtherOperator, "/restored").await;
-    assert_in_order(&page, &["1 task is left in your organization.", "1. Release", "may manage this server"]);
+    assert_in_order(
+        &page,
+        &["1 task is left in your organization.", "1. End maintenance mode", "may manage this server"],
+    );
     assert!(!page.contains("s3://secret") && !page.contains("<pre"), "{page}");
 }
