@@ -109,7 +109,7 @@ pub(super) fn sentences(Access { starters, owners, readers, agents }: &Access, t
     let mut lines = vec![
         match starters {
             Some(starters) => format!("Runs are started by {}.", people(starters)),
-            None => "Everybody can start runs.".to_owned(),
+            None => "Everybody except auditors can start runs.".to_owned(),
         },
         match readers {
             Some(readers) => {

@@ -16,6 +16,7 @@ use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::versions::{approvals, decided_steps, work_steps};
 use super::write::{filled, object};
+use crate::sentence::list;
 
 impl Reader<'_> {
     pub(super) fn four_eyes(&mut self, node: &Node<'_>) -> BTreeMap<String, Exclusion> {
@@ -151,10 +152,23 @@ pub(super) fn sentences(rules: &RunRules, titles: &Titles) -> Vec<String> {
         excluded
             .extend(rule.approvers_of.iter().map(|other| format!("The person who approved {}", titles.step(other))));
         excluded.extend(involved.workers_of.iter().map(|other| format!("The person who did {}", titles.step(other))));
-        excluded.extend(involved.people_in.iter().map(|path| format!("The person in {}", titles.field(field(path)))));
+        excluded.extend(
+            involved
+                .people_in
+                .iter()
+                .map(|path| format!("The person named in the field “{}”", titles.field(field(path)))),
+        );
         lines.extend(excluded.iter().map(|who| format!("{who} cannot decide {}.", titles.step(step))));
     }
     lines
+}
+
+/// Names the approvals from which no rule excludes the requester. `None` if there are none.
+pub fn self_approval(process: &Process, rules: &RunRules, titles: &Titles) -> Option<String> {
+    let is_open = |step: &&str| rules.four_eyes.get(*step).is_none_or(|rule| !rule.requester);
+    let open: Vec<_> = approvals(process).into_iter().filter(is_open).map(|step| titles.step(step)).collect();
+    (!open.is_empty())
+        .then(|| format!("No four-eyes rule stops a requester from approving their own run in {}.", list(&open)))
 }
 
 pub(super) fn restrict(

@@ -11,7 +11,7 @@ use quorate_proto::tools::BoundAction;
 use quorate_statemachine::gates::cost::{self, STEPS_MAX};
 use quorate_statemachine::gates::{self, Bypass, prove};
 
-use super::actions::sentences::short_reasons;
+use super::actions::sentences::{correction, short_reasons, threshold};
 use super::condition::clause;
 use super::order::Weakenings;
 use super::reader::{Node, Reader};
@@ -38,7 +38,7 @@ pub fn unchecked_routes(process: &Process, gates: &Gates) -> Vec<String> {
 /// The lines that the map shows on gated steps.
 pub fn map_notes(controls: &Controls, titles: &Titles) -> Notes {
     let conditions = |step: &str, need: &Need| -> Vec<String> {
-        if need.condition.0.iter().all(|part| split_need_path(&part.path).is_none()) {
+        if !depends_on_calls(need) {
             let label = |path: &str| titles.field(split_path(path).map_or(path, |(_, field)| field));
             return need
                 .condition
@@ -64,6 +64,36 @@ pub fn map_notes(controls: &Controls, titles: &Titles) -> Notes {
         .iter()
         .map(|(step, needs)| (step.clone(), needs.iter().flat_map(|need| lines(step, need)).collect()))
         .collect()
+}
+
+fn depends_on_calls(need: &Need) -> bool {
+    need.condition.0.iter().any(|part| split_need_path(&part.path).is_some())
+}
+
+/// Says when an approval is needed, and what its approver can correct.
+/// Everybody reads these sentences, so they have only the conditions that [`map_notes`] shows.
+pub fn approval_sentences(controls: &Controls, approval: &str, format: AnyFormat<'_>) -> Vec<String> {
+    let rules = || controls.tools.actions().filter_map(|bound| Some((bound.action.tier(approval)?, bound)));
+    let line = |step: &str, need: &Need| {
+        if !depends_on_calls(need) {
+            return sentence(step, need, format);
+        }
+        let reasons: Vec<_> = rules()
+            .filter(|(_, bound)| bound.made_in == step)
+            .map(|(tier, bound)| {
+                threshold(bound.action, tier, format).unwrap_or_else(|| format!("it calls {}", bound.tool))
+            })
+            .collect();
+        let titles = format.titles();
+        format!("{} needs {} if {}.", titles.step(step), titles.step(approval), reasons.join(", or if "))
+    };
+    let gates = controls.all_gates();
+    let needs = gates.iter().flat_map(|(step, needs)| needs.iter().map(move |need| (step, need)));
+    let own = needs.filter(|(_, need)| need.ids().any(|id| id == approval));
+    let mut lines: Vec<_> = own.map(|(step, need)| line(step, need)).collect();
+    lines.extend(rules().filter_map(|(_, bound)| correction(bound.action)));
+    lines.dedup();
+    lines
 }
 
 impl<'a> Reader<'a> {

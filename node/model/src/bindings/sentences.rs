@@ -5,7 +5,8 @@ use quorate_proto::titles::Titles;
 
 pub use super::actions::sentences::{lists as action_lists, sentences as actions};
 pub use super::condition::relation_text;
-pub use super::gates::sentence as gate;
+pub use super::four_eyes::self_approval;
+pub use super::gates::{approval_sentences as of_approval, sentence as gate};
 pub use super::schedules::sentence as schedule;
 use super::{access, blind, events, four_eyes, inbound, inputs, outbound, protection, receipts, step_lists, tools};
 use crate::view::shown::AnyFormat;
@@ -18,7 +19,7 @@ pub fn all(bindings: &Bindings, format: AnyFormat<'_>) -> Vec<String> {
     [people, actions(&rules.controls.tools, format), gates(rules, format), schedules.collect()].concat()
 }
 
-pub fn gates(rules: &RunRules, format: AnyFormat<'_>) -> Vec<String> {
+fn gates(rules: &RunRules, format: AnyFormat<'_>) -> Vec<String> {
     rules.controls.gates.iter().flat_map(|(step, needs)| needs.iter().map(|need| gate(step, need, format))).collect()
 }
 

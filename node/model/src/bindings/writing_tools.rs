@@ -3,14 +3,17 @@
 use agentprocess::map::Notes;
 use agentprocess::{Process, Target};
 use quorate_proto::actions::ActionRule;
+use quorate_proto::checks::Check;
+use quorate_proto::condition::{Relation, split_path};
 use quorate_proto::controls::Controls;
 use quorate_proto::tiers::Tier;
 use quorate_proto::tools::Approved;
+use quorate_statemachine::gates::following;
 
 use super::actions::limit_sentences;
 use super::actions::sentences::{requirement, threshold};
 use super::gates;
-use super::versions::agent_steps;
+use super::versions::{agent_steps, approvals};
 use crate::sentence::{leads_to, list, quantity};
 use crate::view::instruction::in_utc;
 use crate::view::shown::{AnyFormat, FormatWithTitles};
@@ -35,6 +38,8 @@ pub struct WritingTool {
     pub approvers: Vec<String>,
     /// What the calls of a run must fulfil, as clauses that follow “only if”.
     pub conditions: Vec<String>,
+    /// A warning if the calls have an amount, and no number in the rules limits it.
+    pub missing_maximum: Option<String>,
     /// The name and the sentence of each limit across runs.
     pub limits: Vec<(String, String)>,
 }
@@ -64,7 +69,7 @@ impl WritingTools {
             let mut unapproved = Vec::new();
             for (tool, rule) in tools.filter(|(tool, _)| rules.writes(tool) != Some(false)) {
                 let mut approvers = match rule.action() {
-                    Some(action) => of_action(process, action, format),
+                    Some(action) => of_action(process, step, action, format),
                     None if rule.approved.approvals.is_empty() => {
                         unapproved.push(tool.clone());
                         vec!["Nobody approves its calls.".to_owned()]
@@ -80,6 +85,7 @@ impl WritingTools {
                     tool: tool.clone(),
                     approvers,
                     conditions: rule.action().into_iter().flat_map(|it| conditions(it, format)).chain(calls).collect(),
+                    missing_maximum: rule.action().and_then(|action| missing_maximum(process, action, format)),
                     limits: rule.action().map(|action| limits(action, format)).unwrap_or_default(),
                 });
             }
@@ -114,7 +120,7 @@ fn approver(process: &Process, approval: &str, format: AnyFormat<'_>) -> String 
     }
 }
 
-fn of_action(process: &Process, action: &ActionRule, format: AnyFormat<'_>) -> Vec<String> {
+fn of_action(process: &Process, step: &str, action: &ActionRule, format: AnyFormat<'_>) -> Vec<String> {
     let sentence = |tier: &Tier| {
         let approver = approver(process, &tier.approval, format);
         match threshold(action, tier, format) {
@@ -123,10 +129,40 @@ fn of_action(process: &Process, action: &ActionRule, format: AnyFormat<'_>) -> V
         }
     };
     let exceptions = [
-        action.has_threshold().then_some("Other calls need no approval of their own."),
+        action.has_threshold().then_some("For other calls, nobody approves the call itself."),
         (!action.reads_if.0.is_empty()).then_some("A call that the rule counts as reading needs no approval."),
     ];
-    action.tiers().map(sentence).chain(exceptions.into_iter().flatten().map(str::to_owned)).collect()
+    let exceptions = exceptions.into_iter().flatten().map(str::to_owned);
+    let on_the_way = action.has_threshold().then(|| unavoidable_approvals(process, step, format)).flatten();
+    action.tiers().map(sentence).chain(exceptions).chain(on_the_way).collect()
+}
+
+/// Names the approvals that lie on every route to a step. `None` if there are none.
+fn unavoidable_approvals(process: &Process, step: &str, format: AnyFormat<'_>) -> Option<String> {
+    let step = process.step_index(step)?;
+    let is_unavoidable = |id: &&str| !following(process, [0], process.step_index(id)).contains(&step);
+    let titles: Vec<_> =
+        approvals(process).into_iter().filter(is_unavoidable).map(|id| format.titles().step(id)).collect();
+    (!titles.is_empty()).then(|| format!("Every run goes through {} before this step.", list(&titles)))
+}
+
+fn missing_maximum(process: &Process, action: &ActionRule, format: AnyFormat<'_>) -> Option<String> {
+    let is_upper_bound = |check: &&Check| matches!(check.relation, Relation::AtMost | Relation::Below);
+    let bounds: Vec<_> = action.require.0.iter().filter(is_upper_bound).collect();
+    let is_about_amount = |check: &&Check| is_upper_bound(check) || action.amount_at(&check.pointer).is_some();
+    let is_lower_bound = |check: &Check| matches!(check.relation, Relation::AtLeast | Relation::Above);
+    let is_fixed = action.require.0.iter().filter(is_about_amount).any(|it| it.path().is_none() && !is_lower_bound(it));
+    let has_limit = action.limits.values().any(|limit| limit.sum.is_some() || limit.sums_money());
+    if is_fixed || has_limit || (bounds.is_empty() && action.amounts().next().is_none()) {
+        return None;
+    }
+    let (titles, agents) = (format.titles(), agent_steps(process));
+    let set_by_agent = bounds.iter().filter_map(|check| {
+        let (step, field) = split_path(check.path()?)?;
+        let step = step.filter(|step| agents.contains(step))?;
+        Some(format!(" An agent sets the {} in {}.", titles.field(field), titles.step(step)))
+    });
+    Some(format!("The amount has no fixed maximum.{}", set_by_agent.collect::<String>()))
 }
 
 fn conditions(action: &ActionRule, format: AnyFormat<'_>) -> Vec<String> {

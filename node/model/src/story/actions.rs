@@ -13,6 +13,8 @@ pub(super) const WITHDRAWN: &str = "Withdrawn";
 pub const PROPOSED: &str = "Proposed";
 /// Maximum number of proposals that are named for one try, and of its actions that are done.
 const NAMED_MAX: usize = 10;
+/// Maximum number of headlines that a story keeps for its decisions. Further actions are named by number.
+const HEADLINES_MAX: usize = 100;
 /// Maximum length of a call's text. A part of its arguments could mislead, so a longer call shows none.
 const CALL_BYTES_MAX: usize = 2000;
 
@@ -63,9 +65,26 @@ pub(super) struct RunActions {
     pub(super) shown: BTreeMap<String, Vec<u64>>,
     /// How each action is shown, by its number. Only the event of its proposal has that.
     pub(super) displays: BTreeMap<u64, CallDisplay>,
+    /// Like `shown`, but with the corrections and omissions that approvers have made since.
+    pub(super) undecided: BTreeMap<String, Vec<u64>>,
+    /// The numbers of the actions whose call has succeeded.
+    pub(super) executed: BTreeSet<u64>,
+    headlines: BTreeMap<u64, String>,
 }
 
 impl RunActions {
+    pub(super) fn keep_headline(&mut self, call: &CallEvent, format: AnyFormat<'_>) {
+        if self.headlines.len() < HEADLINES_MAX {
+            self.headlines.extend(call.action.zip(tool_calls::headline(call, format)));
+        }
+    }
+
+    /// Returns the headline of each action, or only their numbers if there are many or one has no headline.
+    pub(super) fn names(&self, actions: &[u64]) -> Vec<String> {
+        let headlines: Option<Vec<_>> = actions.iter().map(|action| self.headlines.get(action).cloned()).collect();
+        headlines.filter(|all| all.len() <= NAMED_MAX).unwrap_or_else(|| vec![numbers(actions)])
+    }
+
     /// `called` has the actions with a call that may have had an effect.
     pub(super) fn not_made(&self, called: &BTreeSet<u64>) -> Vec<u64> {
         let fixed: BTreeSet<_> = self.fixed.values().flatten().copied().collect();

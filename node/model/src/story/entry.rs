@@ -25,6 +25,10 @@ pub struct Entry {
     /// Plain words for the lines with the raw arguments of an action, by their text, such as “Executed: Refund €48.00”.
     /// They come from the `headline` of the action's rule.
     pub plain_lines: BTreeMap<String, String>,
+    /// For an approval or a rejection: its actions, its assignee, and whether the actions were executed.
+    pub decision_lines: Vec<String>,
+    /// The numbers of the actions that an approval has approved.
+    pub(super) approved_actions: Vec<u64>,
     /// Whether a rejection or an amendment has made this result or approval void.
     pub is_superseded: bool,
 }

@@ -191,11 +191,16 @@ impl Owner {
 
 /// A kind of caller whose rights may be for only some processes. [`Operations::allow`] creates it.
 pub trait ProcessRole: Sized {
+    /// The refusal for a caller who has rights for no process.
+    const REFUSAL: &'static str = "Only human operators and the owners of a process may do this.";
+
     /// Refuses a viewer who does not have this role.
     fn of(viewer: Viewer) -> Result<Self, Refusal>;
 }
 
 impl ProcessRole for Viewer {
+    const REFUSAL: &'static str = "Only human operators, auditors and the owners of a process may do this.";
+
     fn of(viewer: Viewer) -> Result<Self, Refusal> {
         Ok(viewer)
     }
@@ -209,6 +214,8 @@ impl ProcessRole for Publisher {
 }
 
 impl ProcessRole for Inspector {
+    const REFUSAL: &'static str = Viewer::REFUSAL;
+
     fn of(viewer: Viewer) -> Result<Self, Refusal> {
         require(!viewer.is_machine(), "Only human operators, owners and auditors may do this.")?;
         Ok(Self(viewer))
@@ -231,7 +238,7 @@ impl Operations {
             CallerKind::Agent => Some(caller.publishes().map(str::to_owned).collect()),
         };
         let has_any = processes.as_ref().is_none_or(|processes| !processes.is_empty());
-        require(has_any, "Only human operators and the owners of a process may do this.")?;
+        require(has_any, R::REFUSAL)?;
         R::of(Viewer { caller: Arc::clone(caller), processes })
     }
 

@@ -17,6 +17,8 @@ pub struct PresentBindings {
     pub latest: Option<VersionRow>,
     /// 0 if the process never had bindings.
     pub number: u64,
+    /// When the bindings were last saved, or `None` if the process never had any.
+    pub changed_at: Option<agentprocess::time::Timestamp>,
     /// The change that waits for a second person.
     pub proposal: Option<Proposal>,
 }
@@ -31,7 +33,14 @@ impl PresentBindings {
             file.roles.clone_from(&latest.roles);
             file.escalations.clone_from(&latest.escalations);
         }
-        Ok(Self { file, latest, number: row.number, proposal: bindings::proposal(catalog, org, process, catalog.at)? })
+        let changed_at = (row.number > 0).then_some(row.changed_at);
+        Ok(Self {
+            file,
+            latest,
+            number: row.number,
+            changed_at,
+            proposal: bindings::proposal(catalog, org, process, catalog.at)?,
+        })
     }
 
     /// Changes whenever the file does.

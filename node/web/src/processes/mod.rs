@@ -88,6 +88,8 @@ struct Head {
     description: String,
     version: u32,
     published: Moment,
+    /// Who published the version. Only the overview shows it.
+    publisher: Option<String>,
     retired: bool,
     /// Whether the visitor is an owner, an operator or an auditor.
     may_inspect: bool,
@@ -105,6 +107,7 @@ impl Head {
             description: row.process.description.clone(),
             version: row.number,
             published: visitor.clock.moment(row.published_at),
+            publisher: None,
             retired: row.retired,
             may_inspect: visitor.inspects(&row.process.name),
             starting: who_starts(visitor, &row.process.name, access),
@@ -122,6 +125,9 @@ impl Head {
 /// Whom to ask, if the visitor may not start the process.
 fn who_starts(visitor: &Visitor, process: &str, access: &Access) -> Option<String> {
     rights::start(&visitor.caller, process, access).err()?;
+    if rights::change(&visitor.caller).is_err() {
+        return Some("Auditors cannot start runs.".to_owned());
+    }
     let owner = access.owners.iter().min_by_key(|owner| !matches!(owner, Principal::Person(_)));
     Some(match owner {
         Some(Principal::Group(group)) => format!("To start it, ask the group {group}."),

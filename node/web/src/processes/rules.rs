@@ -26,6 +26,7 @@ use crate::error::PageError;
 use crate::form::{self, Field, FormData};
 use crate::frame::{Frame, Section, html};
 use crate::lists::person_named;
+use crate::time::Moment;
 use crate::visitor::Visitor;
 
 /// The options of a form control, as values and labels.
@@ -45,8 +46,11 @@ struct Page {
     proposed: Option<String>,
     request: String,
     revision: String,
+    changed: Option<Moment>,
     rights: Vec<String>,
     four_eyes: Vec<String>,
+    /// A warning if requesters can approve their own runs.
+    self_approval: Option<String>,
     writes: WritingTools,
     /// All sentences of each rule for actions, also of those that only older versions use.
     actions: Vec<Vec<String>>,
@@ -126,8 +130,10 @@ impl Page {
             proposed: None,
             request: new_request(),
             revision: present.revision(),
+            changed: present.changed_at.map(|at| clock.exact(at)),
             rights: sentences::rights(&bindings.rules, titles),
             four_eyes: sentences::approvals(&bindings.rules, titles),
+            self_approval: sentences::self_approval(process, &bindings.rules, titles),
             writes: writing_tools(process, &bindings.rules.controls, visitor),
             actions: sentences::action_lists(&bindings.rules.controls.tools, clock),
             thresholds: thresholds(&bindings.rules.controls.tools, clock)

@@ -1,5 +1,6 @@
 //! One process: what it may do, who approves and does what, its map, its steps as text, and the text of its authors.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use agentprocess::WORKFLOW_PROFILE;
@@ -19,7 +20,7 @@ use super::bindings::{RoleForm, groups};
 use super::limits::Limits;
 use super::schedules::Schedules;
 use super::steps::{StepText, steps};
-use super::{ChangeForm, Head, Maps, catalog, damaged, new_request, version, writing_tools};
+use super::{ChangeForm, Head, Maps, catalog, damaged, new_request, version, words, writing_tools};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
@@ -43,7 +44,9 @@ struct ProcessPage {
     maps: Maps,
     /// The tools that write, shown to those who may read the bindings.
     writes: Option<WritingTools>,
-    /// The gates, and who may not approve. They are shown to those who may read the bindings.
+    /// When each approval is needed and what its approver can correct, by step id.
+    approval_conditions: BTreeMap<String, Vec<String>>,
+    /// Who may not approve, and whether requesters may. Shown to those who may read the bindings.
     approval_rules: Vec<String>,
     steps: Vec<StepText>,
     limits: Limits,
@@ -56,7 +59,7 @@ struct ProcessPage {
     has_agents: bool,
     has_named_agents: bool,
     systems: Vec<String>,
-    profiles: Vec<&'static str>,
+    profiles: Vec<String>,
     /// The process's body, as safe HTML.
     body: String,
     /// The management controls, shown to operators at the latest version.
@@ -106,16 +109,21 @@ pub(super) async fn show(
         (visitor.clock.titles.role(role), group)
     });
     let writes = visitor.inspects(&name).then(|| writing_tools(process, controls, &visitor));
-    let approval_rules =
-        [sentences::gates(&rules, &visitor.clock), sentences::approvals(&rules, &visitor.clock.titles)];
+    let mut approval_rules = sentences::approvals(&rules, &visitor.clock.titles);
+    approval_rules.extend(sentences::self_approval(process, &rules, &visitor.clock.titles));
+    let steps = steps(process, &workflows, &visitor.clock.titles);
+    let conditions = |step: &StepText| (step.id.clone(), sentences::of_approval(controls, &step.id, &visitor.clock));
+    let approval_conditions = steps.iter().filter(|step| step.is_approval).map(conditions).collect();
+    let publisher = Some(web.names(&visitor.caller.org).await.of(&row.by));
     Ok(html(&ProcessPage {
         frame: visitor.frame(&visitor.clock.titles.process(&name), Section::Processes),
-        process: Head::new(&row, &rules.access, &visitor, ""),
+        process: Head { publisher, ..Head::new(&row, &rules.access, &visitor, "") },
         latest,
         maps: Maps::new(process, None, controls, &visitor.clock.titles, writes.as_ref()),
         writes,
-        approval_rules: if visitor.inspects(&name) { approval_rules.concat() } else { Vec::new() },
-        steps: steps(process, &workflows, &visitor.clock.titles),
+        approval_conditions,
+        approval_rules: if visitor.inspects(&name) { approval_rules } else { Vec::new() },
+        steps,
         limits,
         schedules,
         blocked: web.api.block_reason_of(&visitor.caller.org, &name).await?,
@@ -125,7 +133,7 @@ pub(super) async fn show(
         has_agents: process.steps.iter().any(|step| step.kind_name() == "agent"),
         has_named_agents: !rules.access.agents.is_empty(),
         systems: process.systems.clone(),
-        profiles,
+        profiles: profiles.into_iter().map(words::profile).collect(),
         body: prose::body(&row.body, 3),
         manage,
     }))
@@ -134,6 +142,14 @@ pub(super) async fn show(
 impl ProcessPage {
     fn approvals(&self) -> Vec<&StepText> {
         self.steps.iter().filter(|step| step.is_approval).collect()
+    }
+
+    fn conditions(&self, step: &StepText) -> &[String] {
+        self.approval_conditions.get(&step.id).map_or(&[], Vec::as_slice)
+    }
+
+    fn has_due_approval(&self) -> bool {
+        self.steps.iter().any(|step| step.is_approval && step.due.is_some())
     }
 }
 

@@ -54,10 +54,21 @@ pub(super) fn who(process: &Process, titles: &Titles, step: &Step) -> (&'static 
     match (step.person(), &step.kind) {
         (Some(Assignee::Role(role)), _) => ("group", titles.role(role)),
         (Some(Assignee::Initiator), _) => ("", "Whoever started the run".to_owned()),
-        (Some(Assignee::Path(at)), _) => ("", format!("The person in {}", path(process, titles, at))),
+        (Some(Assignee::Path(at)), _) => ("", format!("The person named in the field “{}”", path(process, titles, at))),
         (None, StepKind::Agent(_)) => ("agent", "Agent".to_owned()),
         (None, _) => ("server", "The server".to_owned()),
     }
+}
+
+/// Explains a profile of the specification, such as “Checks by a model (check-1)”.
+pub(super) fn profile(name: &str) -> String {
+    let feature = match name {
+        agentprocess::CHECK_PROFILE => "Checks by a model",
+        agentprocess::PARALLEL_PROFILE => "Parallel branches",
+        agentprocess::WORKFLOW_PROFILE => "Workflows",
+        _ => return name.to_owned(),
+    };
+    format!("{feature} ({name})")
 }
 
 /// What must be attached, such as “At least one file”. `None` if nothing must be.

@@ -123,7 +123,7 @@ impl Reader<'_> {
         entry
     }
 
-    /// Renders a person's decision with its note, or only the warnings of another entry. `None` if it has neither.
+    /// Renders a person's decision with its actions and note, or only the warnings of another entry. `None` if it has neither.
     pub(crate) fn decision(&self, told: &story::Entry) -> Option<Entry> {
         let has_warning = told.facts.iter().any(|fact| matches!(fact, Fact::Warning { .. }));
         let mut entry = (told.act.is_decision() || has_warning).then(|| self.in_timeline(told))?;
@@ -131,6 +131,7 @@ impl Reader<'_> {
             matches!(block, Block::Warning(..))
                 || (told.act.is_decision() && matches!(block, Block::Note(..) | Block::Lines(_)))
         });
+        entry.blocks.splice(0..0, told.decision_lines.iter().cloned().map(Block::Action));
         Some(entry)
     }
 

@@ -23,7 +23,7 @@ fn constant(rule: &ActionRule, check: &Check, format: AnyFormat<'_>) -> String {
     texts.join(" or ")
 }
 
-/// Describes a check, such as “the sum of Refund is above €100.00”. `summed` has the relations that judge a sum.
+/// Describes a check, such as “the total Refund is above €100.00”. `summed` has the relations that judge a sum.
 fn comparison(rule: &ActionRule, check: &Check, summed: &[Relation], format: AnyFormat<'_>) -> String {
     let Check { pointer, relation, operand, from_text: _ } = check;
     let name = showing::argument_name(rule, pointer);
@@ -35,7 +35,7 @@ fn comparison(rule: &ActionRule, check: &Check, summed: &[Relation], format: Any
     };
     let predicate =
         Comparison { path: pointer.clone(), relation: *relation, value: operand.clone() }.predicate_with(&value);
-    format!("{}{name} {predicate}", if summed.contains(relation) { "the sum of " } else { "" })
+    format!("{}{name} {predicate}", if summed.contains(relation) { "the total " } else { "" })
 }
 
 /// Why a call needs the approval, in texts that are short enough for the map.
@@ -77,6 +77,12 @@ pub(super) fn reason(rule: &ActionRule, check: &Check, format: AnyFormat<'_>) ->
 
 pub fn requirement(rule: &ActionRule, check: &Check, format: AnyFormat<'_>) -> String {
     comparison(rule, check, &[Relation::AtMost, Relation::Below], format)
+}
+
+/// Names the arguments that an approver can correct. `None` if there are none.
+pub fn correction(rule: &ActionRule) -> Option<String> {
+    let names: Vec<_> = rule.correctable.iter().map(|it| format!("“{}”", showing::argument_name(rule, it))).collect();
+    (!names.is_empty()).then(|| format!("The approver can correct {} in a call before approving it.", list(&names)))
 }
 
 /// One paragraph for each rule.

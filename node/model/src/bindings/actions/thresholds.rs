@@ -16,7 +16,7 @@ use crate::view::shown::AnyFormat;
 pub struct Threshold {
     /// Names it in a form.
     pub key: String,
-    /// The threshold as a sentence, such as “shop/refund needs Finance if the sum of Refund is above €100.00”.
+    /// The threshold as a sentence, such as “shop/refund needs Finance if the total Refund is above €100.00”.
     pub text: String,
     place: Place,
     /// The currency code, or empty for a plain number.

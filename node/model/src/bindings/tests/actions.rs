@@ -257,8 +257,8 @@ fn rules_of_tools_that_mislead_get_a_warning_that_points_to_actions() {
 #[test]
 fn sentences_and_the_map_have_amounts_as_show_says() {
     let controls = refund(&rule(FULL)).unwrap().0.bindings.rules.controls;
-    let said = "Assess proposes calls of shop/refund, and Pay executes them. They need Finance ok if the sum of Refund is above €100.00, \
-        or if the sum of lines/*/sum is at least 5.50. A call is refused unless payment is the run's Payment and to is one of the run's \
+    let said = "Assess proposes calls of shop/refund, and Pay executes them. They need Finance ok if the total Refund is above €100.00, \
+        or if the total lines/*/sum is at least 5.50. A call is refused unless payment is the run's Payment and to is one of the run's \
         Accounts. A call only reads if method is one of list, get. A run can go on without a call. The tool gets a receipt. A run has \
         at most 3 calls. A retry needs no person. A call is done if /status is ok. The idempotency key goes into /meta/key.";
     assert_eq!(sentences::actions(&controls.tools, &in_utc), [said]);

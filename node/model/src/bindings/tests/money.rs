@@ -159,7 +159,7 @@ fn sentences_and_the_map_have_each_tier() {
     let plain = |text: String| text.replace(['\u{a0}', '\u{202f}'], " ");
     let said = plain(sentences::actions(&controls.tools, &in_utc).concat());
     for part in [
-        "They need Director ok if the sum of amount is above €10 000.00, or if country is RU",
+        "They need Director ok if the total amount is above €10 000.00, or if country is RU",
         "is above €100.00 or JPY 15 000, or if it has another currency. Different people give these approvals.",
         "at most €50 000.00 in a calendar month (Europe/Berlin)",
         "a call is stopped. Nobody may allow that call.",

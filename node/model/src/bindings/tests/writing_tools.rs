@@ -14,7 +14,7 @@ fn each_way_to_write_names_its_approvers() {
         ("tools: { sort: { bank/pay: {} } }".to_owned(), "Sort can write with bank/pay, and nobody approves", true),
         ("tools: { pay: { bank/pay: { approval: first } } }".to_owned(), "but the agent chooses its values", false),
         (action(""), "Each call needs First (Lead).", false),
-        (action("approval_if: { /amount: { above: 100 } }"), "is above 100. Other calls need no approval", false),
+        (action("approval_if: { /amount: { above: 100 } }"), "is above 100. For other calls, nobody", false),
     ] {
         let rules = payment(&file).unwrap().0.bindings.rules;
         let found = WritingTools::of(&process, &rules.controls, &in_utc);

@@ -18,7 +18,7 @@ impl Builder<'_> {
     pub(super) fn amend(&mut self, change: &Change, event: &Event, amendment: &Amendment) {
         let replaced = &amendment.replaced;
         let new_number = |old: u64| replaced.iter().find(|pair| pair.action == old).map_or(old, |pair| pair.by);
-        for list in self.actions.fixed.values_mut() {
+        for list in self.actions.fixed.values_mut().chain(self.actions.undecided.values_mut()) {
             *list =
                 list.iter().copied().filter(|action| !amendment.left_out.contains(action)).map(new_number).collect();
         }

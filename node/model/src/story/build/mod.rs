@@ -51,6 +51,7 @@ pub(super) fn from_journal(changes: &[Change], wording: Wording<'_>) -> Vec<Entr
         lost: BTreeMap::new(),
         calls: BTreeMap::new(),
         actions: RunActions::default(),
+        assignees: BTreeMap::new(),
     };
     for change in changes {
         let first = builder.entries.len();
@@ -59,6 +60,11 @@ pub(super) fn from_journal(changes: &[Change], wording: Wording<'_>) -> Vec<Entr
         }
         if let Some((entry, hash)) = builder.entries.get_mut(first).zip(change.snapshot.clone()) {
             entry.facts.push(Fact::Hash { label: "Hash of the data that this person saw", hash });
+        }
+    }
+    for entry in builder.entries.iter_mut().filter(|entry| !entry.is_superseded && !entry.approved_actions.is_empty()) {
+        if entry.approved_actions.iter().all(|action| builder.actions.executed.contains(action)) {
+            entry.decision_lines.push("Executed exactly as approved".to_owned());
         }
     }
     builder.entries.extend(builder.tries.into_values().map(OpenClaim::into_entry));
@@ -119,6 +125,8 @@ impl Wording<'_> {
             by,
             facts: Vec::new(),
             plain_lines: BTreeMap::new(),
+            decision_lines: Vec::new(),
+            approved_actions: Vec::new(),
             is_superseded: false,
         }
     }
@@ -171,6 +179,8 @@ struct Builder<'a> {
     /// The tool calls of each step, by step id.
     calls: BTreeMap<String, StepCalls>,
     actions: RunActions,
+    /// The name of the group or person that each open work item is assigned to, by step id.
+    assignees: BTreeMap<String, String>,
 }
 
 impl Builder<'_> {
@@ -188,6 +198,7 @@ impl Builder<'_> {
             }
             EventKind::Reached { .. } => self.add_consequence(NEXT, wording.time.titles().step(step)),
             EventKind::WorkItemOpened { assigned_to: to } => {
+                self.assignees.insert(step.to_owned(), (wording.name)(to.name()));
                 self.add_consequence(ASSIGNED_TO, (wording.name)(to.name()));
             }
             EventKind::Claimed { .. } => self.open_try(change, step).claimed = wording.moment(&change.at),
@@ -300,6 +311,7 @@ impl Builder<'_> {
                     .any(|other| other.step == event.step && matches!(other.kind, EventKind::Escalated(_)));
                 self.add_consequence(if is_question { "About" } else { SHOWN_FOR_APPROVAL }, actions::numbers(actions));
                 self.actions.shown.insert(step.to_owned(), actions.clone());
+                self.actions.undecided.insert(step.to_owned(), actions.clone());
             }
             EventKind::Commented(comment) => self.add_comment(change, event, comment),
             EventKind::OneOfSeveral { count } => self.add_consequence(ONE_OF_SEVERAL, format!("{count} at once")),
@@ -367,6 +379,9 @@ impl Builder<'_> {
             RELEASED_REASON => (Act::Released, None),
             typed => (Act::Reassigned, Some(typed)),
         };
+        if act == Act::Reassigned {
+            self.assignees.extend(event.step.clone().map(|step| (step, (wording.name)(to.name()))));
+        }
         self.push(change, event, act, &change.by).line("Moved", moved).said("Reason", reason);
     }
 
@@ -446,6 +461,24 @@ impl Builder<'_> {
         self.conclude(change, event, Act::of(record), &record.by, |entry| {
             entry.line(DECIDED_ABOUT, shown).record(record, titles).facts.extend(warning);
         });
+        self.describe_decision(step);
+    }
+
+    /// Adds the actions and the assignee to the last entry, if that is an approval or a rejection.
+    fn describe_decision(&mut self, step: &str) {
+        let actions = self.actions.undecided.remove(step).unwrap_or_default();
+        let assignee = self.assignees.remove(step);
+        let Some(entry) = self.entries.last_mut() else { return };
+        let verb = match entry.act {
+            Act::Approved => "Approved",
+            Act::Rejected => "Rejected",
+            _ => return,
+        };
+        entry.decision_lines.extend(assignee.map(|name| format!("{ASSIGNED_TO}: {name}")));
+        entry.decision_lines.extend(self.actions.names(&actions).iter().map(|name| format!("{verb}: {name}")));
+        if entry.act == Act::Approved {
+            entry.approved_actions = actions;
+        }
     }
 
     fn interrupt_all(&mut self, change: &Change) {

@@ -66,6 +66,7 @@ impl Builder<'_> {
 
     pub(super) fn add_proposal(&mut self, change: &Change, step: &str, call: &CallEvent) {
         self.actions.displays.extend(call.action.zip(call.display.clone()));
+        self.actions.keep_headline(call, self.wording.time);
         if !is_amendment(change) {
             let format = self.wording.time;
             let open = self.open_try(change, step);
@@ -120,6 +121,7 @@ impl Builder<'_> {
         let outcome = tool_calls::outcome_text(call, self.calls_of(step).has_success_rule(call.number()));
         let made_action =
             self.calls_of(step).action(call.number()).filter(|_| call.outcome.get() == Some(CallOutcome::Done));
+        self.actions.executed.extend(made_action);
         if !self.tries.get_mut(step).is_some_and(|open| open.add_outcome(call.number(), &outcome, made_action)) {
             let text = format!("{}. {} → {outcome}", call.number(), call.tool);
             self.push(change, event, Act::CallEnded, &change.by).line(CALL, text);

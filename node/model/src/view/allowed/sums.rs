@@ -91,7 +91,7 @@ impl Sums {
         let has_one_tool = self.all.iter().all(|sum| sum.tool == self.all[0].tool);
         let line = |sum: &Sum| {
             let source = if has_one_tool || sum.tool.is_empty() { String::new() } else { format!(" ({})", sum.tool) };
-            (format!("Sum of {}{source}", sum.label), self.text(sum))
+            (format!("Total {}{source}", sum.label), self.text(sum))
         };
         self.all.iter().filter(|sum| sum.count > 1).map(line).collect()
     }

@@ -128,7 +128,7 @@ fn lines_have_a_sum_for_each_currency_that_is_not_added_to_their_total() {
     let show = r#"{"/lines/*/value":{"currency":"/lines/*/code"},"/total":{"currency":"EUR"}}"#;
     let lines = r#"{"note":"n","lines":[{"code":"EUR","value":"1.50"},{"code":"GBP","value":2},{"code":"EUR","value":3}],"total":9}"#;
     let allowed = allowed(&list(&[lines], show));
-    assert_eq!(allowed.sums.lines(), [("Sum of lines/*/value".to_owned(), "€4.50 and £2.00".to_owned())]);
+    assert_eq!(allowed.sums.lines(), [("Total lines/*/value".to_owned(), "€4.50 and £2.00".to_owned())]);
     assert_eq!(allowed.summary(), "Refund: total €9.00, lines/*/value €4.50 and £2.00");
     assert!(allowed.to_text().contains("€9.00\n  lines[0].value: €1.50, sent as \"1.50\"\n  lines[0].code: “EUR”"));
 }
@@ -144,7 +144,7 @@ fn a_rework_shows_what_changed_and_sums_only_what_is_still_made() {
         allowed(&format!(r#""isAgain":true,"actions":[{}],"replaced":[{}]"#, actions.join(","), replaced.join(",")));
     let text = allowed.to_text();
     for part in [
-        "Sum of Refund: €42.00",
+        "Total Refund: €42.00",
         "Action 1: shop/refund (already executed)",
         "Action 2: shop/refund (as before)",
         "(changed)\n  Refund (amount): €48.00 → €40.00\n  to: “B”\n  fast: not given → true\n  note: “n” → not given",
@@ -178,7 +178,7 @@ fn a_bound_call_has_the_units_of_its_data_and_says_what_the_agent_chooses() {
     };
     let five = allowed(&format!(r#""calls":[{}]"#, call("5")));
     assert_eq!(five.summary(), "bank/pay: €4,800.00, without to, up to 5 times, the agent chooses note");
-    for part in ["Sum of Payable: €24,000.00", "Payable (amount): €4,800.00", "inputs.iban, which the run lacks"] {
+    for part in ["Total Payable: €24,000.00", "Payable (amount): €4,800.00", "inputs.iban, which the run lacks"] {
         assert!(five.to_text().contains(part), "{part}");
     }
     let summary = allowed(&format!(r#""calls":[{},{}]"#, call("1"), call("null"))).summary();

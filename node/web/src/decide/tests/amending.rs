@@ -1,6 +1,6 @@
 //! An approver leaves out actions, or corrects one, on her page.
 
-use super::actions::{PROCESS, Payouts, arguments};
+use super::actions::{PROCESS, Payouts, arguments, between};
 use super::people::assert_has;
 use super::site::{Answer, finance};
 use super::*;
@@ -145,4 +145,22 @@ fn the_reason_of_a_rejection_is_needed_and_is_no_note_of_an_approval() {
     assert_has(&refused, &[r##"href="#why""##, r#"class="reject" name="answer" open"#]);
     Tab { html: refused, ..tab }.follow(&[("decision", "approved"), ("why", "Too much."), ("note", "Fine.")]);
     assert_eq!(text(&payouts.0.run(&run), "data.steps.ok.note"), "Fine.");
+}
+
+#[test]
+fn the_decisions_of_a_run_name_only_the_actions_that_were_approved() {
+    for (proposals, change, approved, not_approved) in
+        [(THREE, ONLY_FIRST, "Pay €1.00", "Pay €2.00"), (ONE, TO_FORTY, "Pay €40.00", "Pay €48.00")]
+    {
+        let payouts = Payouts::new(RULE);
+        let run = payouts.waiting("A", proposals, "{}");
+        Tab::open(&payouts, &run, "fin").follow(&[change, &[("note", "Too much.")]].concat());
+        if change == TO_FORTY {
+            payouts.send(&run, &payouts.item(&run), "approved");
+        }
+        let page = payouts.page(&format!("/runs/{run}"));
+        let decisions = between(&page, r#"id="decisions""#, "</section>");
+        assert!(decisions.contains(&format!("Approved: {approved}")), "{decisions}");
+        assert!(!decisions.contains(not_approved), "{decisions}");
+    }
 }

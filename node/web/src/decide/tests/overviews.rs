@@ -21,7 +21,7 @@ fn an_owner_reads_approvers_and_amounts_before_the_map_and_the_rights() {
     let sheet = [
         "What it may do",
         "bank/pay",
-        "Ok (Finance approver) if the sum of amount is above <strong>€10.00</strong>.",
+        "Ok (Finance approver) if the total amount is above <strong>€10.00</strong>.",
         "Only if",
         "at most <strong>€500.00</strong>",
         "and the run has at most <strong>2</strong> calls",
@@ -39,6 +39,11 @@ fn an_owner_reads_approvers_and_amounts_before_the_map_and_the_rights() {
 
     let of_others = payouts.page("/processes/payout");
     assert_order(&of_others, &["Who approves", "Finance approver</strong>", "g_finance", r#"id="map""#]);
+    assert_order(
+        &of_others,
+        &["Who approves", "Pay needs Ok if the total amount is above <strong>€10.00", "Who does what"],
+    );
+    assert!(!process.contains("no fixed maximum") && !process.contains("their own run"), "{process}");
     assert!(["€500.00", "€2,000.00", "cannot decide"].iter().all(|rule| !of_others.contains(rule)), "{of_others}");
 }
 
@@ -46,6 +51,23 @@ fn an_owner_reads_approvers_and_amounts_before_the_map_and_the_rights() {
 fn a_tool_without_a_maximum_says_so() {
     let payouts = Payouts::new("actions: { bank/pay: { made_in: pay } }");
     assert_order(&payouts.0.page(&caller("olga"), "/processes/payout"), &["bank/pay", "No rule limits the amount"]);
+}
+
+#[test]
+fn only_those_who_read_the_rules_learn_of_missing_safeguards() {
+    let payouts = Payouts::new(
+        "actions: { bank/pay: { made_in: pay, amount: { at: /amount, currency: EUR }, correctable: [/amount],
+          approvals: { ok: { above: { EUR: 10 } } }, require: { /amount: { at_most: { path: steps.assess.output.payable } } } } }",
+    );
+    let missing = ["no fixed maximum. An agent sets the Payable in Assess.", "approving their own run in Ok."];
+    let process = payouts.0.page(&caller("olga"), "/processes/payout");
+    assert_order(&process, &[&["Open runs", "Every run goes through Ok before this step."][..], &missing].concat());
+    let rules = payouts.0.page(&caller("olga"), "/processes/payout/rules");
+    assert_order(&rules, &[&missing[..], &["The rules were last saved"]].concat());
+
+    let of_others = payouts.page("/processes/payout");
+    assert_order(&of_others, &["Who approves", "The approver can correct “amount”"]);
+    assert!(missing.iter().all(|text| !of_others.contains(text)), "{of_others}");
 }
 
 #[test]
@@ -63,6 +85,7 @@ fn a_run_shows_what_was_asked_decided_and_done_before_its_bookkeeping() {
     let begun = payouts.call("quorate_begin_action", &format!(r#"{token},"action":2"#));
     let path = format!("/runs/{run}");
     assert!(!payouts.page(&path).contains("Executed: "), "the call has no outcome yet");
+    assert!(!payouts.page(&path).contains("exactly as approved"));
     let call = at(&begun, "call").unwrap();
     payouts.call("quorate_end_call", &format!(r#"{token},"call":{call},"outcome":"done","result":"R-1""#));
 
@@ -73,6 +96,10 @@ fn a_run_shows_what_was_asked_decided_and_done_before_its_bookkeeping() {
     );
     let decisions = between(&page, r#"id="decisions""#, "</section>");
     assert_order(decisions, &[": rejected by", "No.", "Refused call", "€4,800.00", ": approved by"]);
+    assert_order(
+        decisions,
+        &["Rejected: Pay €48.00", "Assigned to: Finance approver", "Approved: Pay €40.00", "exactly as approved"],
+    );
     assert!(!decisions.contains("Next: ") && !decisions.contains("Less."), "{decisions}");
     let timeline = between(&page, r#"id="timeline""#, "</section>");
     let shown: String = timeline.lines().filter(|line| !line.contains("bookkeeping")).collect();

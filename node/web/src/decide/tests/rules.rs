@@ -186,7 +186,7 @@ fn an_owner_changes_the_threshold_of_an_action_in_its_currency() {
     };
     let site = payout("");
     let page = site.page(&caller("kim"), RULES);
-    assert_has(&page, &["They need Freigabe if the sum of Payout is above €100.00.", form("")[1].1]);
+    assert_has(&page, &["They need Freigabe if the total Payout is above €100.00.", form("")[1].1]);
     assert_eq!(site.post(&caller("mira"), RULES, &form("250")).status, StatusCode::FORBIDDEN);
     assert_has(&propose(&site, &form("0,0010")).0, &["Not saved", "too many decimals"]);
     for (typed, shown, stored, is_weaker) in [("50,50 €", "€50.50", "5050", false), ("250", "€250.00", "25000", true)]
@@ -253,7 +253,10 @@ fn pages_use_the_titles_of_people_outcomes_and_paused_processes() {
         "process: Zahlung, steps: { done: Bezahlt }, roles: { finance-approver: Kasse }, fields: { boss: Chefin }";
     site.bind("pay", &format!("{OWNED}titles: {{ {titles} }}"));
     let page = site.page(&kim, "/processes/pay");
-    assert_has(&page, &["The person in Chefin", "the run ends as Bezahlt", ">Chefin</text>", ">Kasse</text>"]);
+    assert_has(
+        &page,
+        &["The person named in the field “Chefin”", "the run ends as Bezahlt", ">Chefin</text>", ">Kasse</text>"],
+    );
 
     let [ended, open] = ["a", "b"].map(|boss| {
         site.server.advance(1);
