@@ -44,7 +44,8 @@ const CONNECTION_REPAIRS: [(&[&str], &str); 7] = [
     (&["timed out", "deadline has elapsed", ANSWER_WITHIN, "unreachable"], SILENT_REPAIR),
 ];
 
-const SILENT_REPAIR: &str =
+/// The repair for a service that does not answer.
+pub const SILENT_REPAIR: &str =
     "Check the address, and that the service is up. A firewall or a network policy may drop the connection.";
 
 impl Outcome {

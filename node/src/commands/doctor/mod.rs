@@ -16,8 +16,7 @@ use clap::Args;
 use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt as _, stream};
 use quorate_cli::client::connection::{read_authorities, read_token};
-use quorate_model::outcome::Outcome;
-use quorate_proto::ANSWER_WITHIN;
+use quorate_model::outcome::{Outcome, SILENT_REPAIR};
 
 use super::config::File;
 use crate::config::Config;
@@ -79,7 +78,8 @@ impl<'a> Check<'a> {
 
     async fn run(self, limit: Duration) -> (String, &'static str, Outcome) {
         let outcome = tokio::time::timeout(limit, self.outcome).await;
-        let silent = |_| Outcome::call_failed(format!("no {ANSWER_WITHIN} {limit:?}"), "Raise --timeout.");
+        let repair = format!("{SILENT_REPAIR} If the service is only slow, raise --timeout.");
+        let silent = |_| Outcome::failed(format!("no answer within {limit:?}"), repair);
         (self.service, self.name, outcome.unwrap_or_else(silent))
     }
 }
