@@ -18,14 +18,15 @@ async fn reviewed(finding: &str, summary: &str) -> Player {
 async fn the_second_approver_sees_the_result_its_failed_check_and_earlier_notes() {
     let player = reviewed("outside-policy", "[fail]").await;
     player.decide("approved", json!({ "note": "Only the hotel" })).await;
-    let verdict = ["Advisory check by scripted", "Is each receipt there?", "Probability of yes: 0", "Not confirmed"];
+    let verdict = ["scripted", "Is each receipt there?", "Probability of yes: 0", "Not confirmed"];
     player.assert_told(&[&verdict[..], &["outside-policy", "Manager ok: approved by"]].concat()).await;
     for shown in player.briefings().await {
         let places = ["Not confirmed: Is each receipt there? (Review)", "605.72", "Only the hotel", "757.15"]
             .map(|text| if text == "757.15" { shown.rfind(text) } else { shown.find(text) });
         assert!(places[0].is_some() && places.is_sorted(), "{shown}");
     }
-    assert_has(&player.page(FIN, "").await, &[r#"605.72</span><p class="about">After limits</p>"#]);
+    let check = "Checked by the model “scripted”. The result is only advice";
+    assert_has(&player.page(FIN, "").await, &[r#"605.72</span><p class="about">After limits</p>"#, check]);
 }
 
 #[tokio::test]

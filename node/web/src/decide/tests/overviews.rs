@@ -55,11 +55,16 @@ fn a_tool_without_a_maximum_says_so() {
 
 #[test]
 fn only_those_who_read_the_rules_learn_of_missing_safeguards() {
-    let payouts = Payouts::new(
-        "actions: { bank/pay: { made_in: pay, amount: { at: /amount, currency: EUR }, correctable: [/amount],
-          approvals: { ok: { above: { EUR: 10 } } }, require: { /amount: { at_most: { path: steps.assess.output.payable } } } } }",
+    let payouts = Payouts(Site::new(None));
+    let review = "steps:\n  - { id: review, agent: Review it., output: { payable: number } }\n";
+    payouts.0.server.publish(&super::actions::PROCESS.replace("steps:\n", review));
+    payouts.0.bind(
+        "payout",
+        "units: { amount: EUR, payable: EUR }
+actions: { bank/pay: { proposed_in: assess, made_in: pay, amount: { at: /amount, currency: EUR }, correctable: [/amount],
+  approvals: { ok: { above: { EUR: 10 } } }, require: { /amount: { at_most: { path: steps.review.output.payable } } } } }",
     );
-    let missing = ["no fixed maximum. An agent sets the Payable in Assess.", "approving their own run in Ok."];
+    let missing = ["no fixed maximum. An agent sets the Payable in Review.", "approving their own run in Ok."];
     let process = payouts.0.page(&caller("olga"), "/processes/payout");
     assert_order(&process, &[&["Open runs", "Every run goes through Ok before this step."][..], &missing].concat());
     let rules = payouts.0.page(&caller("olga"), "/processes/payout/rules");
