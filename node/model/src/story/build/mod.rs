@@ -468,12 +468,11 @@ impl Builder<'_> {
     fn describe_decision(&mut self, step: &str) {
         let actions = self.actions.undecided.remove(step).unwrap_or_default();
         let assignee = self.assignees.remove(step);
-        let Some(entry) = self.entries.last_mut() else { return };
-        let verb = match entry.act {
-            Act::Approved => "Approved",
-            Act::Rejected => "Rejected",
-            _ => return,
+        let Some(entry) = self.entries.last_mut().filter(|entry| matches!(entry.act, Act::Approved | Act::Rejected))
+        else {
+            return;
         };
+        let verb = if entry.act == Act::Approved { "Approved" } else { "Rejected" };
         entry.decision_lines.extend(assignee.map(|name| format!("{ASSIGNED_TO}: {name}")));
         entry.decision_lines.extend(self.actions.names(&actions).iter().map(|name| format!("{verb}: {name}")));
         if entry.act == Act::Approved {
