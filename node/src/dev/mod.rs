@@ -248,9 +248,7 @@ impl Dev {
             println!("  Secret          {}", self.data.join("secrets").join(name).display());
         }
         if self.evaluator_url.is_none() {
-            println!(
-                "  Checks          answered by a script, not a model: [fail] or [unsure] in the summary of the work decides"
-            );
+            println!("  Checks          simulated: they pass, unless a step's summary contains [fail] or [unsure]");
         }
         if self.sample {
             println!(

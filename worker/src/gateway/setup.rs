@@ -162,7 +162,7 @@ impl GatewayInitArgs {
         println!("Wrote {}, {name}/PROCESS.md and {name}/bindings.yaml. Review them.", lock_file.display());
         let (writes, reads) = (writing.len(), new.tools.len() - writing.len());
         println!(
-            "Tools that pass as reads, because their servers say so: {reads}. Tools whose calls wait for the group {}: {writes}.",
+            "Read-only tools, according to their servers: {reads}. Tools whose calls wait for the group {}: {writes}.",
             self.folder.groups().join(" or ")
         );
         if writes > 0 {
