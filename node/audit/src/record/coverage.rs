@@ -86,7 +86,7 @@ impl Rule {
             }
             Self::FourEyes => "A decision kept its four-eyes rule.",
             Self::Answer => "A question about calls was answered by the people whom the rules allow.",
-            Self::Approval => "A call had the approvals of its rule.",
+            Self::Approval => "A call that is no action had the approvals of its rule in `tools`.",
             Self::BoundArgument => "An argument had the value that the run has.",
             Self::HashedArgument => "A hashed argument had the hash of the value that the run has.",
             Self::ArgumentNames => "A call had no argument besides those of its rule.",
