@@ -1,7 +1,7 @@
 //! The story of a run as text.
 
 use agentprocess::json::Object;
-use quorate_model::story::{Act, Entry, Fact, PROPOSED, Story, Wording};
+use quorate_model::story::{Act, Entry, Fact, LineKind, Story, Wording};
 use quorate_model::view::allowed::Allowed;
 use quorate_model::view::instruction::in_utc;
 use quorate_model::view::shown::{self, Cell, FormatWithTitles, Table};
@@ -52,7 +52,8 @@ impl StoryText<'_> {
         story.entries.retain(|entry| !(is_held && entry.act == Act::Done && entry.is_by_agent()));
         for entry in &mut story.entries {
             entry.facts.retain(|fact| !matches!(fact, Fact::Hash { .. }));
-            entry.facts.retain(|fact| allowed.is_none() || !matches!(fact, Fact::Line { label: PROPOSED, .. }));
+            let is_proposal = |fact: &Fact| matches!(fact, Fact::Line { kind: LineKind::Proposal(_), .. });
+            entry.facts.retain(|fact| allowed.is_none() || !is_proposal(fact));
             entry.facts.retain(|fact| !matches!(fact, Fact::Warning { text, .. } if told.contains(text)));
         }
         let parts = story.briefing(step);
@@ -109,7 +110,7 @@ impl StoryText<'_> {
         match fact {
             // The bar keeps a further line of a note from looking like another fact.
             Fact::Said { label, text } => format!("  {label}: {}", plain(text).trim().replace('\n', "\n    | ")),
-            Fact::Line { label, text } | Fact::Hash { label, hash: text } => format!("  {label}: {}", line(text)),
+            Fact::Line { label, text, .. } | Fact::Hash { label, hash: text } => format!("  {label}: {}", line(text)),
             Fact::Warning { label, text } => format!("  {}: {text}", paint(Colour::Red, label)),
             Fact::Values(values) => {
                 self.fields(&format!("steps.{}", entry.step.as_deref().unwrap_or_default()), values)

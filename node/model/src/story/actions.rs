@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::views::{CallDisplay, CallEvent};
 
-use super::Entry;
+use super::{Entry, LineKind};
 use crate::sentence::quantity;
 use crate::view::shown::AnyFormat;
 use crate::view::tool_calls;
 
 pub(super) const WITHDRAWN: &str = "Withdrawn";
-pub const PROPOSED: &str = "Proposed";
+const PROPOSED: &str = "Proposed";
 /// Maximum number of proposals that are named for one try, and of its actions that are done.
 const NAMED_MAX: usize = 10;
 /// Maximum number of headlines that a story keeps for its decisions. Further actions are named by number.
@@ -29,12 +29,10 @@ impl TryActions {
     pub(super) fn propose(&mut self, entry: &mut Entry, call: &CallEvent, format: AnyFormat<'_>) {
         self.proposed += 1;
         if self.proposed <= NAMED_MAX {
-            let mut text = call_text(call);
-            if let Some(headline) = tool_calls::headline(call, format) {
-                text = format!("{text}: {headline}");
-                entry.plain_lines.insert(text.clone(), format!("{PROPOSED}: {headline}"));
-            }
-            entry.line(PROPOSED, text);
+            let headline = tool_calls::headline(call, format);
+            let suffix = headline.as_ref().map(|headline| format!(": {headline}")).unwrap_or_default();
+            let plain = headline.map(|headline| format!("{PROPOSED}: {headline}"));
+            entry.line_of(LineKind::Proposal(plain), PROPOSED, format!("{}{suffix}", call_text(call)));
         }
     }
 
@@ -50,7 +48,8 @@ impl TryActions {
     /// Adds the actions without a line of their own.
     pub(super) fn add_rest(&self, entry: &mut Entry) {
         if self.proposed > NAMED_MAX {
-            entry.line(PROPOSED, quantity((self.proposed - NAMED_MAX) as u64, "further action"));
+            let rest = quantity((self.proposed - NAMED_MAX) as u64, "further action");
+            entry.line_of(LineKind::Proposal(None), PROPOSED, rest);
         }
         entry.line("Also executed", numbers(self.made.get(NAMED_MAX..).unwrap_or_default()));
     }

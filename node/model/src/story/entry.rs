@@ -1,7 +1,5 @@
 //! One act in a run with its facts, and the words for it.
 
-use std::collections::BTreeMap;
-
 use agentprocess::json::Object;
 use quorate_proto::titles::Titles;
 
@@ -22,9 +20,6 @@ pub struct Entry {
     /// Who acted, or `None` for the server.
     pub by: Option<Actor>,
     pub facts: Vec<Fact>,
-    /// Plain words for the lines with the raw arguments of an action, by their text, such as “Executed: Refund €48.00”.
-    /// They come from the `headline` of the action's rule.
-    pub plain_lines: BTreeMap<String, String>,
     /// For an approval or a rejection: its actions, its assignee, and whether the actions were executed.
     pub decision_lines: Vec<String>,
     /// The numbers of the actions that an approval has approved.
@@ -112,6 +107,7 @@ pub enum Fact {
     Line {
         label: &'static str,
         text: String,
+        kind: LineKind,
     },
     /// A text that the reader must not miss.
     Warning {
@@ -126,6 +122,21 @@ pub enum Fact {
     Values(Object),
     Evidence(Vec<Evidence>),
     Check(Verdict),
+}
+
+/// Decides which pages fold a line away.
+#[derive(Clone, Debug)]
+pub enum LineKind {
+    /// No page folds it away.
+    Main,
+    /// The timeline folds it away.
+    Detail,
+    /// The timeline and the page of a decision fold it away.
+    Bookkeeping,
+    /// A proposed action, with its plain words if its rule has a `headline`. The timeline shows those instead.
+    Proposal(Option<String>),
+    /// An executed action, with its plain words, such as “Executed: Refund €48.00”.
+    Execution(String),
 }
 
 impl Act {
@@ -234,7 +245,11 @@ impl Entry {
     }
 
     pub(super) fn line(&mut self, label: &'static str, text: String) -> &mut Self {
-        self.facts.extend((!text.is_empty()).then_some(Fact::Line { label, text }));
+        self.line_of(LineKind::Main, label, text)
+    }
+
+    pub(super) fn line_of(&mut self, kind: LineKind, label: &'static str, text: String) -> &mut Self {
+        self.facts.extend((!text.is_empty()).then_some(Fact::Line { label, text, kind }));
         self
     }
 

@@ -18,10 +18,8 @@ mod entry;
 use crate::view::shown::AnyFormat;
 use crate::view::{Change, RunView};
 
-pub use actions::PROPOSED;
 pub use briefing::Briefing;
-pub use build::{BOOKKEEPING, FOLDED};
-pub use entry::{Act, Actor, Entry, Fact};
+pub use entry::{Act, Actor, Entry, Fact, LineKind};
 
 /// A short story keeps this many of the latest tries without a result, and of the latest progress notes, reads and refused
 /// calls of each try. It keeps each call that may have written.

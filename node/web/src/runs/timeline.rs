@@ -25,7 +25,7 @@ pub(super) fn rows(reader: &Reader, story: &Story) -> Vec<Row> {
     let mut seen = BTreeSet::new();
     let mut last_day = String::new();
     let rows = story.entries.iter().rev().map(|told| {
-        let entry = reader.in_timeline(told);
+        let entry = reader.entry(told);
         let (day, time) = entry.at.text.rsplit_once(", ").unwrap_or((&entry.at.text, ""));
         let is_new = last_day != day;
         day.clone_into(&mut last_day);

@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicUsize;
 use agentprocess::time::Timestamp;
 use agentprocess::{Fields, Process};
 use askama::Template;
-use quorate_model::story::{self, Act, Actor, BOOKKEEPING, FOLDED, Fact, Story};
+use quorate_model::story::{self, Act, Actor, Fact, LineKind, Story};
 use quorate_model::view::{RunView, Verdict};
 use quorate_service::api::{FileInfos, Names};
 
@@ -54,10 +54,11 @@ enum Block {
     /// A report, as safe HTML.
     Report(String, String),
     Note(String, String),
-    /// Short facts, side by side.
-    Lines(Vec<(&'static str, String)>),
-    /// Short facts that the timeline shows only with its details.
-    Bookkeeping(Vec<(&'static str, String)>),
+    /// Short facts, side by side. The timeline shows bookkeeping only with its details.
+    Lines {
+        lines: Vec<(&'static str, String)>,
+        is_bookkeeping: bool,
+    },
     /// An action in the words of its rule.
     Action(String),
     Warning(&'static str, String),
@@ -80,14 +81,11 @@ impl Reader<'_> {
 
     /// Renders an entry for somebody who decides: with a short time, and with the run's bookkeeping folded away.
     pub(crate) fn brief(&self, told: &story::Entry) -> Entry {
-        let mut entry = self.entry(told);
-        entry.bookkeeping.push(("Time".to_owned(), entry.at.text.clone()));
+        let mut entry = self.render(told, true);
+        entry.bookkeeping.insert(0, ("Time".to_owned(), entry.at.text.clone()));
         entry.at = self.clock.moment(Timestamp::parse(&told.at).unwrap_or(Timestamp(0)));
         for block in &mut entry.blocks {
-            if let Block::Lines(lines) = block {
-                let folded = lines.extract_if(.., |(label, _)| FOLDED.contains(label));
-                entry.bookkeeping.extend(folded.map(|(label, text)| (label.to_owned(), text)));
-            } else if let Block::Report(label, _) = block {
+            if let Block::Report(label, _) = block {
                 *label = format!("{label}, {BY_AGENT}");
             } else if let Block::Check(verdict) = block {
                 entry
@@ -95,7 +93,6 @@ impl Reader<'_> {
                     .extend(verdict.questions.iter().map(|it| (format!("“{}”", it.ask), it.answer_text())));
             }
         }
-        entry.blocks.retain(|block| !matches!(block, Block::Lines(lines) if lines.is_empty()));
         let output = entry.blocks.iter().position(|block| matches!(block, Block::Values(_)));
         if let Some(position) = output.filter(|_| told.is_by_agent() && told.step.is_some()) {
             entry.blocks.insert(position, Block::Caption(format!("Output, {BY_AGENT}")));
@@ -104,52 +101,50 @@ impl Reader<'_> {
     }
 
     /// Renders an entry for the timeline: with its actions in plain words, and with the bookkeeping marked.
-    pub(crate) fn in_timeline(&self, told: &story::Entry) -> Entry {
-        let is_bookkeeping =
-            |(label, text): &(&str, String)| BOOKKEEPING.contains(label) || told.plain_lines.contains_key(text);
-        let mut entry = self.entry(told);
-        for block in std::mem::take(&mut entry.blocks) {
-            let Block::Lines(lines) = block else {
-                entry.blocks.push(block);
-                continue;
-            };
-            for part in lines.chunk_by(|one, next| is_bookkeeping(one) == is_bookkeeping(next)) {
-                let plain = part.iter().filter_map(|(_, text)| told.plain_lines.get(text).cloned());
-                entry.blocks.extend(plain.map(Block::Action));
-                let kind = if is_bookkeeping(&part[0]) { Block::Bookkeeping } else { Block::Lines };
-                entry.blocks.push(kind(part.to_vec()));
-            }
-        }
-        entry
+    pub(crate) fn entry(&self, told: &story::Entry) -> Entry {
+        self.render(told, false)
     }
 
     /// Renders a person's decision with its actions and note, or only the warnings of another entry. `None` if it has neither.
     pub(crate) fn decision(&self, told: &story::Entry) -> Option<Entry> {
         let has_warning = told.facts.iter().any(|fact| matches!(fact, Fact::Warning { .. }));
-        let mut entry = (told.act.is_decision() || has_warning).then(|| self.in_timeline(told))?;
+        let mut entry = (told.act.is_decision() || has_warning).then(|| self.entry(told))?;
         entry.blocks.retain(|block| {
             matches!(block, Block::Warning(..))
-                || (told.act.is_decision() && matches!(block, Block::Note(..) | Block::Lines(_)))
+                || (told.act.is_decision()
+                    && matches!(block, Block::Note(..) | Block::Lines { is_bookkeeping: false, .. }))
         });
         entry.blocks.splice(0..0, told.decision_lines.iter().cloned().map(Block::Action));
         Some(entry)
     }
 
-    pub(crate) fn entry(&self, entry: &story::Entry) -> Entry {
+    fn render(&self, entry: &story::Entry, is_brief: bool) -> Entry {
         let step = self.process.and_then(|process| process.steps.get(process.step_index(entry.step.as_deref()?)?));
         let nothing = Fields::default();
         let declared = step.and_then(agentprocess::Step::work).map_or(&nothing, |work| &work.output);
         let mut blocks = Vec::new();
+        let mut bookkeeping = Vec::new();
         for fact in &entry.facts {
             let block = match fact {
                 Fact::Said { label, text } if entry.is_by_agent() => Block::Report(label.clone(), prose::report(text)),
                 Fact::Said { label, text } => Block::Note(label.clone(), text.clone()),
-                Fact::Line { label, text } => {
-                    if let Some(Block::Lines(lines)) = blocks.last_mut() {
+                // The page of a decision shows the proposed actions in a section of their own.
+                Fact::Line { label, text, kind: LineKind::Bookkeeping | LineKind::Proposal(_) } if is_brief => {
+                    bookkeeping.push(((*label).to_owned(), text.clone()));
+                    continue;
+                }
+                Fact::Line { label, text, kind } => {
+                    let is_bookkeeping = !is_brief && !matches!(kind, LineKind::Main | LineKind::Proposal(None));
+                    if is_bookkeeping && let LineKind::Proposal(Some(plain)) | LineKind::Execution(plain) = kind {
+                        blocks.push(Block::Action(plain.clone()));
+                    }
+                    if let Some(Block::Lines { lines, is_bookkeeping: was_bookkeeping }) = blocks.last_mut()
+                        && *was_bookkeeping == is_bookkeeping
+                    {
                         lines.push((*label, text.clone()));
                         continue;
                     }
-                    Block::Lines(vec![(*label, text.clone())])
+                    Block::Lines { lines: vec![(*label, text.clone())], is_bookkeeping }
                 }
                 Fact::Warning { label, text } => Block::Warning(label, text.clone()),
                 Fact::Hash { label, hash } => Block::Hash(label, hash.clone()),
@@ -174,7 +169,7 @@ impl Reader<'_> {
             by: entry.by.clone(),
             is_superseded: entry.is_superseded,
             blocks,
-            bookkeeping: Vec::new(),
+            bookkeeping,
         }
     }
 }

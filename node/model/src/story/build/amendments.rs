@@ -4,7 +4,7 @@ use agentprocess::json::Value;
 use quorate_proto::views::{Amendment, CallEvent, Correction};
 
 use super::Builder;
-use crate::story::{Act, actions};
+use crate::story::{Act, LineKind, actions};
 use crate::view::shown::AnyFormat;
 use crate::view::visible::visible;
 use crate::view::{Change, Event, EventKind, tool_calls};
@@ -42,7 +42,7 @@ impl Builder<'_> {
 
     pub(super) fn void_approvals(&mut self, steps: &[String]) {
         let titles: Vec<_> = steps.iter().map(|step| self.wording.time.titles().step(step)).collect();
-        self.add_consequence("Needed again", titles.join(", "));
+        self.add_consequence(LineKind::Main, "Needed again", titles.join(", "));
     }
 }
 

@@ -12,6 +12,7 @@ use quorate_statemachine::shard::questions::released::notes;
 use quorate_views::texts::MarkedNote;
 
 use self::amendments::is_amendment;
+use super::LineKind::{self, Bookkeeping, Detail, Main};
 use super::actions::{self, RunActions, TryActions, WITHDRAWN};
 use super::calls::StepCalls;
 use super::{Act, Actor, Entry, Fact, Wording};
@@ -28,20 +29,7 @@ pub(super) const REFUSED_CALL: &str = "Refused call";
 pub(super) const ATTEMPTED: &str = "Attempted";
 pub(super) const REPEATED_CALL: &str = "Not executed again";
 pub(super) const RECEIPT: &str = "Receipt issued";
-const CLAIMED: &str = "Claimed";
 const ASSIGNED_TO: &str = "Assigned to";
-const NEXT: &str = "Next";
-const FINAL_PROPOSAL: &str = "Final proposal";
-const SHOWN_FOR_APPROVAL: &str = "Shown for approval";
-const DECIDED_ABOUT: &str = "Decided about";
-
-/// The labels of the lines that the page of a decision folds away. It shows the actions in a section of their own.
-pub const FOLDED: [&str; 7] =
-    [ATTEMPTED, CLAIMED, ASSIGNED_TO, NEXT, actions::PROPOSED, FINAL_PROPOSAL, SHOWN_FOR_APPROVAL];
-
-/// The labels of the lines that the timeline shows only with its details.
-pub const BOOKKEEPING: [&str; 9] =
-    [ATTEMPTED, CLAIMED, ASSIGNED_TO, NEXT, FINAL_PROPOSAL, SHOWN_FOR_APPROVAL, DECIDED_ABOUT, READ, RECEIPT];
 
 pub(super) fn from_journal(changes: &[Change], wording: Wording<'_>) -> Vec<Entry> {
     let mut builder = Builder {
@@ -124,7 +112,6 @@ impl Wording<'_> {
             act,
             by,
             facts: Vec::new(),
-            plain_lines: BTreeMap::new(),
             decision_lines: Vec::new(),
             approved_actions: Vec::new(),
             is_superseded: false,
@@ -196,10 +183,10 @@ impl Builder<'_> {
                 let hash = Fact::Hash { label: "Hash of the process", hash: started.hash.clone() };
                 self.push(change, event, Act::Started, &change.by).facts.push(hash);
             }
-            EventKind::Reached { .. } => self.add_consequence(NEXT, wording.time.titles().step(step)),
+            EventKind::Reached { .. } => self.add_consequence(Bookkeeping, "Next", wording.time.titles().step(step)),
             EventKind::WorkItemOpened { assigned_to: to } => {
                 self.assignees.insert(step.to_owned(), (wording.name)(to.name()));
-                self.add_consequence(ASSIGNED_TO, (wording.name)(to.name()));
+                self.add_consequence(Bookkeeping, ASSIGNED_TO, (wording.name)(to.name()));
             }
             EventKind::Claimed { .. } => self.open_try(change, step).claimed = wording.moment(&change.at),
             EventKind::Renewed { progress, .. } => self.add_progress(change, step, progress.as_deref()),
@@ -280,7 +267,7 @@ impl Builder<'_> {
                 self.push(change, event, Act::Restored, SERVER).restore(summary, undone);
             }
             EventKind::Confirmed { note } => said(self, Act::Confirmed, "Note", note),
-            EventKind::Paused { until } => self.add_consequence("Paused until", wording.moment(until)),
+            EventKind::Paused { until } => self.add_consequence(Main, "Paused until", wording.moment(until)),
             EventKind::Blocked { lacking } => {
                 let approvals: Vec<_> = lacking.iter().map(|approval| wording.time.titles().step(approval)).collect();
                 self.push(change, event, Act::Blocked, SERVER).line("Its gate needs", approvals.join(", "));
@@ -309,13 +296,14 @@ impl Builder<'_> {
                     .events
                     .iter()
                     .any(|other| other.step == event.step && matches!(other.kind, EventKind::Escalated(_)));
-                self.add_consequence(if is_question { "About" } else { SHOWN_FOR_APPROVAL }, actions::numbers(actions));
+                let (kind, label) = if is_question { (Main, "About") } else { (Bookkeeping, "Shown for approval") };
+                self.add_consequence(kind, label, actions::numbers(actions));
                 self.actions.shown.insert(step.to_owned(), actions.clone());
                 self.actions.undecided.insert(step.to_owned(), actions.clone());
             }
             EventKind::Commented(comment) => self.add_comment(change, event, comment),
-            EventKind::OneOfSeveral { count } => self.add_consequence(ONE_OF_SEVERAL, format!("{count} at once")),
-            EventKind::VerdictHidden => self.add_consequence("Blind sample", BLIND.to_owned()),
+            EventKind::OneOfSeveral { count } => self.add_consequence(Main, ONE_OF_SEVERAL, format!("{count} at once")),
+            EventKind::VerdictHidden => self.add_consequence(Main, "Blind sample", BLIND.to_owned()),
             EventKind::Other => _ = self.push(change, event, Act::Unknown(event.what.clone()), &change.by),
             // The events around these tell all about them.
             EventKind::Passed
@@ -339,9 +327,9 @@ impl Builder<'_> {
         &mut self.entries[position]
     }
 
-    fn add_consequence(&mut self, label: &'static str, text: String) {
+    fn add_consequence(&mut self, kind: LineKind, label: &'static str, text: String) {
         if let Some(cause) = self.entries.last_mut() {
-            cause.line(label, text);
+            cause.line_of(kind, label, text);
         }
     }
 
@@ -418,7 +406,7 @@ impl Builder<'_> {
             *self.lost.entry(step.to_owned()).or_default() += 1;
         }
         add_facts(&mut open.entry);
-        open.entry.line(CLAIMED, std::mem::take(&mut open.claimed));
+        open.entry.line_of(Bookkeeping, "Claimed", std::mem::take(&mut open.claimed));
         self.entries.push(Entry { at: change.at.clone(), act, ..open.into_entry() });
     }
 
@@ -443,7 +431,7 @@ impl Builder<'_> {
             open.progress = None;
         }
         self.conclude(change, event, Act::Escalated, &change.by, |entry| {
-            entry.said("Note", Some(note)).line(ASSIGNED_TO, group);
+            entry.said("Note", Some(note)).line_of(Bookkeeping, ASSIGNED_TO, group);
         });
     }
 
@@ -459,7 +447,7 @@ impl Builder<'_> {
         });
         let shown = actions::numbers(&self.actions.shown.remove(step).unwrap_or_default());
         self.conclude(change, event, Act::of(record), &record.by, |entry| {
-            entry.line(DECIDED_ABOUT, shown).record(record, titles).facts.extend(warning);
+            entry.line_of(Detail, "Decided about", shown).record(record, titles).facts.extend(warning);
         });
         self.describe_decision(step);
     }

@@ -8,32 +8,31 @@ use quorate_proto::views::{CallEvent, Objection};
 use quorate_views::Lenient;
 
 use super::amendments::is_amendment;
-use super::{
-    ATTEMPTED, Builder, FINAL_PROPOSAL, OpenClaim, POSSIBLY_TWICE, READ, RECEIPT, REFUSED_CALL, REPEATED_CALL,
-};
+use super::{ATTEMPTED, Builder, OpenClaim, POSSIBLY_TWICE, READ, RECEIPT, REFUSED_CALL, REPEATED_CALL};
 use crate::story::calls::StepCalls;
 use crate::story::entry::CALL;
-use crate::story::{Act, Fact, actions};
+use crate::story::{Act, Fact, LineKind, actions};
 use crate::view::{Change, Event, EventKind, tool_calls};
 
 const NO_OUTCOME: &str = " → unknown";
 
 impl OpenClaim {
     pub(super) fn add_read(&mut self, call: &CallEvent) {
-        self.entry.line(READ, format!("{} → {}", tool_calls::text(call), tool_calls::outcome_text(call, false)));
+        let text = format!("{} → {}", tool_calls::text(call), tool_calls::outcome_text(call, false));
+        self.entry.line_of(LineKind::Detail, READ, text);
     }
 
     /// Returns false if the try has no line for this call.
     fn add_outcome(&mut self, number: u64, outcome: &str, made_action: Option<u64>) -> bool {
         let start = format!("{number}. ");
-        let is_begun = |fact: &Fact| matches!(fact, Fact::Line { label: CALL, text } if text.starts_with(&start) && text.ends_with(NO_OUTCOME));
+        let is_begun = |fact: &Fact| matches!(fact, Fact::Line { label: CALL, text, .. } if text.starts_with(&start) && text.ends_with(NO_OUTCOME));
         let Some(position) = self.entry.facts.iter().position(is_begun) else { return false };
         if made_action.is_some() && !self.actions.has_room() {
             self.entry.facts.remove(position);
-        } else if let Fact::Line { text, .. } = &mut self.entry.facts[position] {
+        } else if let Fact::Line { text, kind, .. } = &mut self.entry.facts[position] {
             text.replace_range(text.len() - NO_OUTCOME.len().., &format!(" → {outcome}"));
             if let Some(headline) = self.headlines.remove(&number).filter(|_| made_action.is_some()) {
-                self.entry.plain_lines.insert(text.clone(), format!("Executed: {headline}"));
+                *kind = LineKind::Execution(format!("Executed: {headline}"));
             }
         }
         if let Some(action) = made_action {
@@ -57,7 +56,7 @@ impl Builder<'_> {
         let entry = &mut self.open_try(change, step).entry;
         if let Some(text) = explained {
             entry.facts.push(Fact::Warning { label: REFUSED_CALL, text });
-            entry.line(ATTEMPTED, tool_calls::text(call));
+            entry.line_of(LineKind::Bookkeeping, ATTEMPTED, tool_calls::text(call));
         } else {
             let text = format!("{}. {}", tool_calls::text(call), call.reason.as_deref().unwrap_or_default());
             entry.facts.push(Fact::Warning { label: REFUSED_CALL, text });
@@ -185,7 +184,7 @@ impl Builder<'_> {
     /// Adds the finally proposed actions to the entry of a completed step.
     pub(super) fn fix_actions(&mut self, step: &str, numbers: &[u64]) {
         if let Some(done) = self.entries.iter_mut().rfind(|entry| entry.step.as_deref() == Some(step)) {
-            done.line(FINAL_PROPOSAL, actions::numbers(numbers));
+            done.line_of(LineKind::Bookkeeping, "Final proposal", actions::numbers(numbers));
             // A step that has only read and proposed has had no effect.
             if self.calls.get(step).is_none_or(StepCalls::is_empty) {
                 done.facts.retain(|fact| !matches!(fact, Fact::Warning { label: POSSIBLY_TWICE, .. }));
@@ -198,7 +197,7 @@ impl Builder<'_> {
     pub(super) fn add_not_made(&mut self) {
         if self.entries.first().is_some_and(|entry| entry.act == Act::Started) {
             let called: BTreeSet<_> = self.calls.values().flat_map(StepCalls::called_actions).collect();
-            self.add_consequence("Not executed", actions::numbers(&self.actions.not_made(&called)));
+            self.add_consequence(LineKind::Main, "Not executed", actions::numbers(&self.actions.not_made(&called)));
         }
     }
 
@@ -206,7 +205,7 @@ impl Builder<'_> {
         let text = format!("valid until {} at the latest", self.wording.moment(expires));
         let open = self.open_try(change, step);
         if open.actions.has_room() {
-            open.entry.line(RECEIPT, text);
+            open.entry.line_of(LineKind::Detail, RECEIPT, text);
         }
     }
 }
