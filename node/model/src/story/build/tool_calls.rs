@@ -23,7 +23,7 @@ impl OpenClaim {
     }
 
     /// Returns false if the try has no line for this call.
-    fn add_outcome(&mut self, number: u64, outcome: &str, made_action: Option<u64>) -> bool {
+    fn add_outcome(&mut self, number: u64, outcome: &str, at: &str, made_action: Option<u64>) -> bool {
         let start = format!("{number}. ");
         let is_begun = |fact: &Fact| matches!(fact, Fact::Line { label: CALL, text, .. } if text.starts_with(&start) && text.ends_with(NO_OUTCOME));
         let Some(position) = self.entry.facts.iter().position(is_begun) else { return false };
@@ -32,7 +32,7 @@ impl OpenClaim {
         } else if let Fact::Line { text, kind, .. } = &mut self.entry.facts[position] {
             text.replace_range(text.len() - NO_OUTCOME.len().., &format!(" → {outcome}"));
             if let Some(headline) = self.headlines.remove(&number).filter(|_| made_action.is_some()) {
-                *kind = LineKind::Execution(format!("Executed: {headline}"));
+                *kind = LineKind::Execution(format!("Executed: {headline} ({at})"));
             }
         }
         if let Some(action) = made_action {
@@ -121,7 +121,8 @@ impl Builder<'_> {
         let made_action =
             self.calls_of(step).action(call.number()).filter(|_| call.outcome.get() == Some(CallOutcome::Done));
         self.actions.executed.extend(made_action);
-        if !self.tries.get_mut(step).is_some_and(|open| open.add_outcome(call.number(), &outcome, made_action)) {
+        let at = self.wording.moment(&change.at);
+        if !self.tries.get_mut(step).is_some_and(|open| open.add_outcome(call.number(), &outcome, &at, made_action)) {
             let text = format!("{}. {} → {outcome}", call.number(), call.tool);
             self.push(change, event, Act::CallEnded, &change.by).line(CALL, text);
         }

@@ -44,6 +44,7 @@ fn an_owner_reads_approvers_and_amounts_before_the_map_and_the_rights() {
         &["Who approves", "Pay needs Ok if the total amount is above <strong>€10.00", "Who does what"],
     );
     assert!(!process.contains("no fixed maximum") && !process.contains("their own run"), "{process}");
+    assert!(!process.contains("no limit across runs"), "{process}");
     assert!(["€500.00", "€2,000.00", "cannot decide"].iter().all(|rule| !of_others.contains(rule)), "{of_others}");
 }
 
@@ -64,7 +65,11 @@ fn only_those_who_read_the_rules_learn_of_missing_safeguards() {
 actions: { bank/pay: { proposed_in: assess, made_in: pay, amount: { at: /amount, currency: EUR }, correctable: [/amount],
   approvals: { ok: { above: { EUR: 10 } } }, require: { /amount: { at_most: { path: steps.review.output.payable } } } } }",
     );
-    let missing = ["no fixed maximum. An agent sets the Payable in Review.", "approving their own run in Ok."];
+    let missing = [
+        "no fixed maximum. An agent sets the Payable in Review.",
+        "no limit across runs",
+        "approving their own run in Ok.",
+    ];
     let process = payouts.0.page(&caller("olga"), "/processes/payout");
     assert_order(&process, &[&["Open runs", "Every run goes through Ok before this step."][..], &missing].concat());
     let rules = payouts.0.page(&caller("olga"), "/processes/payout/rules");
@@ -97,7 +102,14 @@ fn a_run_shows_what_was_asked_decided_and_done_before_its_bookkeeping() {
     let page = payouts.page(&path);
     assert_order(
         &page,
-        &["What was asked", r#"id="decisions""#, r#"id="actions""#, r#"id="timeline""#, "Map of the run"],
+        &[
+            "/processes/payout?version=1",
+            "What was asked",
+            r#"id="decisions""#,
+            r#"id="actions""#,
+            r#"id="timeline""#,
+            "Map of the run",
+        ],
     );
     let decisions = between(&page, r#"id="decisions""#, "</section>");
     assert_order(decisions, &[": rejected by", "No.", "Refused call", "€4,800.00", ": approved by"]);
@@ -108,7 +120,7 @@ fn a_run_shows_what_was_asked_decided_and_done_before_its_bookkeeping() {
     assert!(!decisions.contains("Next: ") && !decisions.contains("Less."), "{decisions}");
     let timeline = between(&page, r#"id="timeline""#, "</section>");
     let shown: String = timeline.lines().filter(|line| !line.contains("bookkeeping")).collect();
-    assert_order(&shown, &["Executed: Pay €40.00", "Refused call", "Proposed: Pay €40.00", "Proposed: Pay €48.00"]);
+    assert_order(&shown, &["Executed: Pay €40.00 (", "Refused call", "Proposed: Pay €40.00", "Proposed: Pay €48.00"]);
     for folded in ["with amount 4000", "with amount 480000", "Claimed: ", "Next: "] {
         assert!(timeline.contains(folded) && !shown.contains(folded), "{folded}: {timeline}");
     }

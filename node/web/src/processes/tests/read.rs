@@ -33,7 +33,7 @@ async fn a_process_is_shown_as_map_and_text() {
             "At least one file",
             "Neither list has a match: <a href=\"#step-approve\">Approve</a>",
             "<a href=\"#step-decline\">the run ends as declined</a>",
-            "Finance approver</span> due in 2 days",
+            "Finance approver</span>, due in 2 days",
             "Rejected: <a href=\"#step-check_vendor\">back to Check vendor, with the note</a>",
             "<h3>Purpose and completion</h3>",
             "<code>onboarded</code>",
