@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use quorate_proto::RunId;
 use serde_json::{Value, json};
 
@@ -22,6 +22,8 @@ const NAME: &str = "two-steps";
 const AGENT: &str = "agent-7";
 /// A node that asks no other one answers at once.
 const LOCAL_PATIENCE: Duration = Duration::from_millis(50);
+/// A list waits 1.7 seconds for the other shards, and then shows the rows that it has.
+const LIST_PATIENCE: Duration = Duration::from_secs(2);
 
 /// A new run with the agent steps `s0` and `s1`.
 pub async fn start_run() -> Option<RunId> {
@@ -46,25 +48,29 @@ pub async fn write_at(old: &RunningNode, run: &str) {
 pub async fn advance_and_ask(new: &RunningNode, old: &RunningNode, run: &str) -> Option<()> {
     let patience = Duration::from_millis(world().setup.patience_ms);
     let at_new = async |call: &'static Call| call.attempt_at(new, patience).await?.result.as_ref().ok();
-    let at_old = async |call: &'static Call| {
+    let at_old = async |call: &'static Call, patience| {
         // A call counts as later than an answer only if time has passed.
         sleep_ms(1).await;
-        call.attempt_at(old, LOCAL_PATIENCE).await;
+        call.attempt_at(old, patience).await;
     };
     let claim = |step| write(run, "claim", json!({ "runId": run, "stepId": step }));
 
     let token = &at_new(claim("s0")).await?["token"];
     let submit = || write(run, "submit", json!({ "token": token, "output": { "n": 1 }, "summary": "done" }));
-    at_old(Call::read(AGENT, "get_work", json!({ "process": NAME }))).await;
-    at_old(Call::read(AGENT, "quorate_files", json!({ "token": token }))).await;
-    at_old(write(run, "renew", json!({ "token": token }))).await;
-    at_old(submit()).await;
+    let list = at_old(Call::read(AGENT, "get_work", json!({ "process": NAME })), LIST_PATIENCE);
+    let local_calls = async {
+        at_old(Call::read(AGENT, "quorate_files", json!({ "token": token })), LOCAL_PATIENCE).await;
+        at_old(write(run, "renew", json!({ "token": token })), LOCAL_PATIENCE).await;
+        at_old(submit(), LOCAL_PATIENCE).await;
 
-    at_new(submit()).await?;
-    at_old(claim("s1")).await;
-    at_old(Call::read(AGENT, "get_run", json!({ "runId": run }))).await;
-    report::count("event", "CalledDeposedLeader");
-    Some(())
+        at_new(submit()).await?;
+        at_old(claim("s1"), LOCAL_PATIENCE).await;
+        at_old(Call::read(AGENT, "get_run", json!({ "runId": run })), LOCAL_PATIENCE).await;
+        report::count("event", "CalledDeposedLeader");
+        Some(())
+    };
+    let ((), has_advanced) = join(list, local_calls).await;
+    has_advanced
 }
 
 /// The home of its request id is the shard of the run, so the call needs no other shard.
