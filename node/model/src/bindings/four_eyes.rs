@@ -168,7 +168,7 @@ pub fn self_approval(process: &Process, rules: &RunRules, titles: &Titles) -> Op
     let is_open = |step: &&str| rules.four_eyes.get(*step).is_none_or(|rule| !rule.requester);
     let open: Vec<_> = approvals(process).into_iter().filter(is_open).map(|step| titles.step(step)).collect();
     (!open.is_empty())
-        .then(|| format!("No four-eyes rule stops a requester from approving their own run in {}.", list(&open)))
+        .then(|| format!("Requesters can approve their own run in {}, if it is assigned to them.", list(&open)))
 }
 
 pub(super) fn restrict(

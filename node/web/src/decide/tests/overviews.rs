@@ -68,7 +68,7 @@ actions: { bank/pay: { proposed_in: assess, made_in: pay, amount: { at: /amount,
     let missing = [
         "no fixed maximum. An agent sets the Payable in Review.",
         "no limit across runs",
-        "approving their own run in Ok.",
+        "Requesters can approve their own run in Ok,",
     ];
     let process = payouts.0.page(&caller("olga"), "/processes/payout");
     assert_order(&process, &[&["Open runs", "Every run goes through Ok before this step."][..], &missing].concat());
