@@ -51,7 +51,7 @@ impl Cards {
         let card = |node: NodeIndex| match (graph.nodes[node].kind, graph.step(node)) {
             (NodeKind::Fork | NodeKind::Join, _) => Card { height: 22, ..Card::default() },
             (NodeKind::Step, Some(step)) => {
-                let state = options.run.map_or_else(State::default, |run| State::new(run.steps.get(&step.id)));
+                let state = options.run.map_or_else(State::default, |run| State::new(step, run.steps.get(&step.id)));
                 let mut writer = Writer { svg: String::new(), y: 0, width };
                 if step.text().is_some() {
                     writer.work(graph, step, &state, options, is_small);
@@ -74,7 +74,7 @@ impl Cards {
 }
 
 impl State {
-    fn new(mark: Option<&StepMark>) -> Self {
+    fn new(step: &Step, mark: Option<&StepMark>) -> Self {
         let Some(mark) = mark else { return Self { class: " is-off", ..Self::default() } };
         let times = u64::from(mark.times_before);
         let (class, word, icon) = match mark.state {
@@ -82,6 +82,9 @@ impl State {
             MarkState::Active => (" is-active", "Active", "now"),
             MarkState::Waiting => (" is-waiting", "Waiting", "waiting"),
             MarkState::Overdue => (" is-overdue", "Overdue", "overdue"),
+            MarkState::Failed if matches!(step.kind, StepKind::Approve { .. }) => {
+                (" is-failed", "Not approved", "failed")
+            }
             MarkState::Failed => (" is-failed", "Failed", "failed"),
             MarkState::Reset => (" is-off", "Done before", "repeat"),
         };

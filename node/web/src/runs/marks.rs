@@ -4,15 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::map::{MarkState, RunMarks, StepMark};
 use agentprocess::{Process, StepKind};
-use quorate_model::view::{Change, EventKind, RunView};
+use quorate_model::view::{Change, EventKind, RunView, StepDecision};
 
 /// `view` is the answer of `get_run`, and `changes` are those of the run's journal.
 pub(crate) fn marks(process: &Process, view: &RunView, changes: &[Change]) -> RunMarks {
     let mut steps = BTreeMap::new();
     for step in &view.steps {
-        let times_before =
-            view.data.step(&step.id).map_or(0, |data| u32::try_from(data.history.len()).unwrap_or(u32::MAX));
+        let data = view.data.step(&step.id);
+        let times_before = data.map_or(0, |data| u32::try_from(data.history.len()).unwrap_or(u32::MAX));
+        let record = data.and_then(|data| data.record.as_ref());
+        let is_rejected = record.is_some_and(|record| matches!(record.decision.get(), Some(StepDecision::Rejected)));
         let state = match step.state.as_deref().unwrap_or_default() {
+            "done" if is_rejected => MarkState::Failed,
             "done" => MarkState::Done,
             "failed" => MarkState::Failed,
             "ready" | "claimed" | "waiting" if step.is_overdue() => MarkState::Overdue,

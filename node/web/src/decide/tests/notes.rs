@@ -56,6 +56,22 @@ fn a_rejection_does_not_hide_the_note_of_an_earlier_one() {
 }
 
 #[test]
+fn the_map_marks_only_the_rejection_that_has_ended_the_run() {
+    let site = Site::new(None);
+    site.server.publish(&EXPENSE.replace("next: pay, on_reject: claim", "next: pay"));
+    let run = site.start("p", "{}");
+    let page = || site.page(&finance("fin"), &format!("/runs/{run}"));
+    let claim = || site.work(&run, "claim", "submit", r#""output":{},"summary":"A hotel.""#);
+    claim();
+    decide(&site, &run, "rejected", "Too expensive");
+    claim();
+    decide(&site, &run, "approved", "");
+    assert!(!page().contains("is-failed"), "{}", page());
+    decide(&site, &run, "rejected", "No money");
+    assert!(page().contains("is-failed") && page().contains(">Not approved<"), "{}", page());
+}
+
+#[test]
 fn a_person_who_comes_too_late_reads_the_note() {
     let site = Site::new(None);
     let run = claimed(&site);
