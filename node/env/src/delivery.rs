@@ -11,6 +11,8 @@ use crate::rejection::Rejection;
 
 /// Connections of a node to the mail server. Microsoft 365 allows three for a mailbox.
 pub const MAIL_CONNECTIONS_MAX: usize = 3;
+/// The start of the error of a failed login at the mail server. `quorate doctor` chooses its repair by these lower-case words.
+pub const LOGIN_FAILED: &str = "cannot log in";
 
 pub trait NotificationSender: Send + Sync {
     /// Makes one attempt, within a deadline.

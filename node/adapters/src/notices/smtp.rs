@@ -13,7 +13,7 @@ use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS, M
 use lettre::transport::smtp::client::{AsyncSmtpConnection, Tls, TlsParameters};
 use lettre::transport::smtp::extension::ClientId;
 use lettre::transport::smtp::{Error, SMTP_PORT, SUBMISSION_PORT, SUBMISSIONS_PORT};
-use quorate_env::delivery::{DeliveryError, MAIL_CONNECTIONS_MAX};
+use quorate_env::delivery::{DeliveryError, LOGIN_FAILED, MAIL_CONNECTIONS_MAX};
 use quorate_proto::ANSWER_WITHIN;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::{Instant, timeout};
@@ -150,7 +150,7 @@ impl Login {
             return Err(reason.clone());
         }
         let Err(LoginError { reason, is_refusal }) = self.authenticate(connection).await else { return Ok(()) };
-        let reason = format!("cannot log in as {}: {reason}", self.user);
+        let reason = format!("{LOGIN_FAILED} as {}: {reason}", self.user);
         self.refused = is_refusal.then(|| (Instant::now(), reason.clone()));
         Err(reason)
     }

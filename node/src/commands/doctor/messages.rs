@@ -8,7 +8,8 @@ use quorate_adapters::notices::Delivery;
 use quorate_adapters::outbox::{Destination, Webhook};
 use quorate_env::clock::system_time;
 use quorate_env::delivery::{
-    DeliveryError, Item, Letter, NoticeSender as _, NotificationSender as _, WebhookError, channel_name, parse_channel,
+    DeliveryError, Item, LOGIN_FAILED, Letter, NoticeSender as _, NotificationSender as _, WebhookError, channel_name,
+    parse_channel,
 };
 use quorate_model::outcome::Outcome;
 use quorate_proto::shard::Notification;
@@ -63,7 +64,7 @@ fn mail_failed(error: String) -> Outcome {
     let has = |words: &[&str]| words.iter().any(|word| lowercase.contains(word));
     let repair = if has(&["starttls", "corrupt message"]) {
         "Use smtp:// for a port with STARTTLS (587), and smtps:// for one with TLS from the start (465). A server without TLS needs insecure: true."
-    } else if has(&["(530)", "(534)", "(535)", "cannot log in"]) {
+    } else if has(&["(530)", "(534)", "(535)", LOGIN_FAILED]) {
         "Check user and its password or the oauth settings, and that this mailbox may log in over SMTP in this way."
     } else if has(&["(550)", "(551)", "(553)", "(554)"]) {
         "Check the recipient, and that this user or machine may send as notices.email.from."
