@@ -19,6 +19,7 @@ const SUMMARY_CHARS_MAX: usize = 200;
 const HAS_LIMITS: &str = "\n\nThis process has limits. The page says whether one would stop a call.";
 
 /// Adds what the work item allows. If that is not all in the message, the run's data leave it too: they could pose as the payment.
+/// The item's title must not have its verb yet.
 pub(super) fn add_to(
     mut item: Item,
     state: &GroupState,
@@ -44,8 +45,8 @@ pub(super) fn add_to(
             format!("{subject} calls that do not fit into one line.")
         }
         summary => {
-            if let Some((verb, case)) = item.title.split_once(": ").filter(|_| !actions.actions.is_empty()) {
-                item.title = format!("{verb}: {summary} – {case}");
+            if !actions.actions.is_empty() {
+                item.title = format!("{summary} – {}", item.title);
             }
             format!("{}: {summary}.", allowed.heading())
         }

@@ -81,10 +81,8 @@ pub(super) fn write_letter(
         if !seen.insert((notice.run, details.item.as_ref().unwrap_or(&notice.step).clone())) {
             continue;
         }
-        let Some(item) = item(state, definitions, notice, &details, reader, (public_url, &zone, names))? else {
-            continue;
-        };
-        let item = if is_reassigned { reassigned(item) } else { item };
+        let item = item(state, definitions, notice, &details, reader, is_reassigned, (public_url, &zone, names))?;
+        let Some(item) = item else { continue };
         if !is_reassigned {
             asked += 1;
             is_reminder &= notice.kind != "work_opened" && notice.kind != repeated_leases::KIND;
@@ -105,11 +103,9 @@ pub(super) fn write_letter(
     Ok(Some(Letter { subject, text, html, items, more }))
 }
 
-/// Rewrites an item for a former assignee, who can no longer decide.
+/// Rewrites an item for a former assignee, who can no longer decide. Its title must not have a verb.
 fn reassigned(item: Item) -> Item {
-    // Without the verb.
-    let case = item.title.split_once(": ").map_or(item.title.as_str(), |(_, case)| case);
-    let title = format!("Reassigned to {}: {case}", cut(&item.waits_for, NAME_MAX));
+    let title = format!("Reassigned to {}: {}", cut(&item.waits_for, NAME_MAX), item.title);
     let ask = "This work has a new assignee. You do not have to decide.".to_owned();
     Item { title, ask, facts: Vec::new(), notes: Vec::new(), then: Vec::new(), allows: None, ..item }
 }
@@ -135,6 +131,7 @@ fn item(
     notice: &Notification,
     details: &NoticeDetails,
     reader: &Caller,
+    is_reassigned: bool,
     (public_url, zone, names): (&str, &TimeZone, &Names),
 ) -> Result<Option<Item>, Fatal> {
     let Notification { org, run, process, step, .. } = notice;
@@ -173,8 +170,8 @@ fn item(
         Some(offer) => answers::sentences(&offer),
         None => consequences(&definition.process, &titles, step),
     };
-    let written = Item {
-        title: format!("{verb}: {}", case(&definition.process, &titles, &view, names)),
+    let mut written = Item {
+        title: case(&definition.process, &titles, &view, names),
         ask: cut(&format!("{verb}: {text}"), TEXT_MAX),
         process: process.clone(),
         run: run.to_string(),
@@ -187,10 +184,14 @@ fn item(
         then,
         allows: None,
     };
-    let Some(id) = id.filter(|_| is_escalated || matches!(asked.kind, StepKind::Approve { .. })) else {
-        return Ok(Some(written));
-    };
-    allowed::add_to(written, state, definitions, (org, id), &FormatWithNames(&time, &|id| names.of(id))).map(Some)
+    if let Some(id) = id.filter(|_| is_escalated || matches!(asked.kind, StepKind::Approve { .. })) {
+        written = allowed::add_to(written, state, definitions, (org, id), &FormatWithNames(&time, &|id| names.of(id)))?;
+    }
+    Ok(Some(if is_reassigned {
+        reassigned(written)
+    } else {
+        Item { title: format!("{verb}: {}", written.title), ..written }
+    }))
 }
 
 fn verb(step: &Step, is_for_person: bool, is_escalated: bool) -> &'static str {
