@@ -186,9 +186,10 @@ fn pages() -> Vec<Rule> {
             }
             let page = t.agent.call("get_work", json!({ "process": process })).ok()?;
             page.text("nextCursor")?;
+            // Other checks make this agent lose claims, and a server may then give it a shorter page (WORK-SPREAD).
             match runs(&page)?.len() {
-                20 => Ok(()),
-                count => failed("20 items", format!("{count} items")),
+                1..=20 => Ok(()),
+                count => failed("1 to 20 items", format!("{count} items")),
             }
         }),
         check("work/limits", "tools get_work", "A `limit` outside 1 to 100 is `invalid`.", |t| {
