@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_proto::GroupId;
+use quorate_proto::{FeatureLevels, GroupId};
 use quorate_raft::groups::Groups as _;
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -48,7 +48,11 @@ pub async fn check_ready_nodes_serve(majority: &[&'static Machine]) {
         let node = running(machine);
         let readiness = within(PROBE_TIME, async || why_not_ready(&node).await).await;
         readiness.unwrap_or_else(|why| violated!("m{} is in the majority, but not ready {why}", machine.number));
-        let mut missing: BTreeSet<_> = (0..node.groups.shards().total).collect();
+        // A run starts in the home of its request id. At the first feature level, no added shard is a home.
+        let shards = node.groups.shards();
+        let homes =
+            if node.groups.feature_level() >= FeatureLevels::MOVING_HOMES { shards.total } else { shards.initial };
+        let mut missing: BTreeSet<_> = (0..homes).collect();
         for _ in 0..STARTS_MAX {
             let started = call(&node, "start_run", json!({ "process": PROCESS, "inputs": {} })).await;
             let run = &started["run"]["id"];
