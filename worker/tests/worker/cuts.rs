@@ -188,9 +188,13 @@ async fn cut_everywhere(route: Route, sequels: usize) {
             cases.push(Case { run: matrix.fixture.start(process, &order).await, order });
         }
         matrix.cut(cut, cases.len()).await;
-        // The proxy has got the request, so the worker has no proof.
-        let lacks_proof = route == Route::SdkBehindProxy && cut == Cut::BeforeConnection;
-        let allowed = if lacks_proof { vec!["failed", "unknown"] } else { vec![outcome] };
+        let allowed = match (route, cut) {
+            // The proxy has got the request, so the worker has no proof.
+            (Route::SdkBehindProxy, Cut::BeforeConnection) => vec!["failed", "unknown"],
+            // This proxy reports a lost connection as an error of the tool, and no word in an error changes the outcome.
+            (Route::SdkBehindProxy, Cut::AfterRequest | Cut::AfterEffect | Cut::InAnswer) => vec!["failed"],
+            _ => vec![outcome],
+        };
         for Case { run, order } in &cases {
             let calls = recorded_calls(&matrix.fixture, run);
             let found: String = calls.iter().map(|call| call.outcome.as_str()).collect();
