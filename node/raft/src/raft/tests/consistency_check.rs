@@ -11,6 +11,8 @@ async fn check_until(nodes: &[Arc<RaftGroups>], condition: impl Fn() -> bool) {
         for node in nodes {
             node.propose_check(&node.group(SHARD).unwrap()).await;
         }
+        // A replica keeps only the latest digest of each other one. If it stayed one check behind, it would never compare any.
+        wait_until("a replica has not applied the check", || have_applied_all(nodes)).await;
         futures_util::future::join_all(nodes.iter().map(|node| node.send_due_digests())).await;
         if condition() {
             return;
@@ -18,6 +20,14 @@ async fn check_until(nodes: &[Arc<RaftGroups>], condition: impl Fn() -> bool) {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     panic!("{:?}", nodes.iter().map(|node| node.stats().swap_remove(1)).collect::<Vec<_>>());
+}
+
+/// Whether the shard's running replicas have applied the same log to its end.
+fn have_applied_all(nodes: &[Arc<RaftGroups>]) -> bool {
+    let replicas = nodes.iter().map(|node| node.stats().swap_remove(1));
+    let running: Vec<_> = replicas.filter(|replica| replica.stopped.is_none()).collect();
+    let last = running.iter().map(|replica| replica.last).max();
+    running.iter().all(|replica| Some(replica.applied) == last)
 }
 
 /// Changes one byte in the shard's state.

@@ -6,16 +6,6 @@ use super::*;
 
 const WHY: &str = "this node was started with an older copy of its data folder";
 
-async fn wait_until(what: &str, condition: impl Fn() -> bool) {
-    for _ in 0..500 {
-        if condition() {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    panic!("{what}");
-}
-
 /// Openraft's leader would panic.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_with_an_older_copy_of_its_data_stops_and_the_others_continue() {

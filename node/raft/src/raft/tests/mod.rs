@@ -97,6 +97,16 @@ async fn wait_for_purge(engine: &Memory, length_max: usize) {
     panic!("the log still has {} entries", log_length(engine));
 }
 
+async fn wait_until(what: &str, condition: impl Fn() -> bool) {
+    for _ in 0..500 {
+        if condition() {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    panic!("{what}");
+}
+
 async fn shut_down(nodes: &[Arc<RaftGroups>]) {
     for node in nodes {
         node.shutdown().await;
