@@ -148,8 +148,11 @@ impl Swarm {
         if is_again && dice().percent(30) {
             wanted.push(self.new_invoice());
         }
+        // Few seeds lose the proposal of a paid invoice, so the agent may then reword in any seed.
+        let has_lost_payment = self.bank.entries_of(case).any(|entry| entry.is_lost && entry.is_paid);
+        let may_reword = self.bank.has(Feature::Rewording) || has_lost_payment;
         for order in &mut wanted {
-            if is_again && self.bank.has(Feature::Rewording) && dice().percent(60) {
+            if is_again && may_reword && dice().percent(60) {
                 *order = order.reworded();
                 self.bank.mark(Feature::Rewording, [&*order]);
             }

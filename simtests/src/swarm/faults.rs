@@ -20,7 +20,7 @@ use crate::world::{sleep_ms, within_every, world};
 /// Longer than a call waits for its counters.
 const OUTAGE_MS: u64 = 7000;
 /// The counters have then got the calls that they have missed.
-const CATCH_UP_MS: u64 = 5000;
+pub const CATCH_UP_MS: u64 = 5000;
 
 /// Crashes a machine that does not lead the run. It has the only replica of its shard, which can count for a limit.
 pub async fn silence_other_shard(run: &str, happens: bool) {

@@ -156,7 +156,14 @@ impl Swarm {
                 budgets::check_usage(&self.bank).await;
             }
             (43..=45, _) => budgets::check_usage(&self.bank).await,
-            (_, Some((case, _))) => _ = self.advance(case).await,
+            (_, Some((case, _))) => {
+                let earlier_denial = self.last_wrong_denial();
+                self.advance(case).await;
+                let has_denied_payment = self.last_wrong_denial() > earlier_denial;
+                if has_denied_payment && self.bank.has(Feature::Cancellation) && dice().percent(70) {
+                    self.cancel_and_correct_denial(case).await;
+                }
+            }
         }
     }
 

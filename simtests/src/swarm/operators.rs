@@ -26,7 +26,7 @@ use crate::clients::OPERATOR;
 use crate::clients::call::Call;
 use crate::clients::owner::remember_source;
 use crate::dice::dice;
-use crate::invariants::{backup, liveness};
+use crate::invariants::{backup, budgets, liveness};
 use crate::ports::store::{self, URL};
 use crate::report;
 use crate::succession::cluster::Backup;
@@ -163,10 +163,22 @@ impl Swarm {
         }
     }
 
+    /// The index of the last payment that a person has said did not happen.
+    pub fn last_wrong_denial(&self) -> Option<usize> {
+        self.bank.entries.iter().rposition(|entry| entry.is_paid && entry.is_denied && !entry.is_lost)
+    }
+
+    /// The limits release a denied payment only if no retry follows. They must count it again after the correction.
+    pub async fn cancel_and_correct_denial(&mut self, case: usize) {
+        self.cancel(case).await;
+        sleep_ms(faults::CATCH_UP_MS).await;
+        self.correct_denial().await;
+        budgets::check_usage(&self.bank).await;
+    }
+
     /// An owner finds a payment that a person has denied.
     pub async fn correct_denial(&mut self) {
-        let is_wrong = |entry: &Entry| entry.is_paid && entry.is_denied && !entry.is_lost;
-        let Some(index) = self.bank.entries.iter().rposition(is_wrong) else { return };
+        let Some(index) = self.last_wrong_denial() else { return };
         let Entry { case, run, order, kind: EntryKind::Call(call), .. } = self.bank.entries[index].clone() else {
             return;
         };
