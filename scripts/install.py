@@ -26,16 +26,19 @@ def locked(folder: pathlib.Path) -> Iterator[None]:
 
 
 def install_python(requirements):
-    """Returns the Python of a virtual environment with these requirements."""
-    text = requirements.read_bytes()
+    """Returns the Python of a virtual environment with these requirements, in the versions of their lock file."""
+    versions = requirements.with_suffix(".lock")
+    if not versions.exists():
+        raise SystemExit(f"{versions} is missing; run scripts/lock-python {requirements}")
+    text = requirements.read_bytes() + versions.read_bytes()
     folder = CACHE / "clients" / f"python-{hashlib.sha256(text).hexdigest()[:12]}"
     python = folder / "bin" / "python"
     with locked(folder):
         if not (folder / "ready").exists():
-            print(f"installing {text.decode().strip()} into {folder}", flush=True)
+            print(f"installing the packages of {requirements} into {folder}", flush=True)
             subprocess.run([sys.executable, "-m", "venv", "--clear", folder], check=True)
             install = [python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "-r", requirements]
-            subprocess.run(install, check=True, timeout=600)
+            subprocess.run([*install, "-c", versions], check=True, timeout=600)
             (folder / "ready").touch()
     return python
 

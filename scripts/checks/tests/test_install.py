@@ -1,4 +1,4 @@
-"""Two tests that need the same packages do not install them at the same time."""
+"""Packages are installed in their recorded versions, and by one test at a time."""
 
 import fcntl
 import sys
@@ -14,7 +14,7 @@ import install
 class Lock(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name in ["requirements.txt", "package.json", "package-lock.json", ".npmrc"]:
+        for name in ["requirements.txt", "requirements.lock", "package.json", "package-lock.json", ".npmrc"]:
             (self.folder / name).touch()
         self.enterContext(mock.patch("install.CACHE", self.folder))
         self.enterContext(mock.patch("builtins.print"))
@@ -30,6 +30,16 @@ class Lock(unittest.TestCase):
         for _ in range(2):
             install.install_python(self.folder / "requirements.txt")
         self.assertEqual([call.args[0][2] for call in self.commands.call_args_list], ["venv", "pip"])
+
+    def test_python_packages_get_the_recorded_versions(self) -> None:
+        install.install_python(self.folder / "requirements.txt")
+        self.assertEqual(self.commands.call_args.args[0][-2:], ["-c", self.folder / "requirements.lock"])
+
+    def test_requirements_without_recorded_versions_are_refused(self) -> None:
+        (self.folder / "requirements.lock").unlink()
+        with self.assertRaisesRegex(SystemExit, "run scripts/lock-python"):
+            install.install_python(self.folder / "requirements.txt")
+        self.commands.assert_not_called()
 
     def test_node_packages_are_installed_once_under_the_lock(self) -> None:
         for _ in range(2):
