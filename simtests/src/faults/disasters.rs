@@ -88,8 +88,11 @@ impl Fault {
         // The remaining nodes can have missed the last writes, which the backup has.
         let is_behind = world().setup.has_backup && self.kind == Kind::Recover;
         let unpaid = if is_behind && self.dice.percent(70) { refund::start().await } else { None };
-        if unpaid.is_some() {
+        if self.kind == Kind::Recover {
+            // A node that was cut off until now may still lack answered writes, and a recovery from its folder would lose them.
             digests::check().await;
+        }
+        if unpaid.is_some() {
             sleep_ms(2000).await;
         }
         let through = world().now();
@@ -125,6 +128,7 @@ impl Fault {
     /// The only folder that is left belongs to a node that was just removed.
     pub(super) async fn recover_from_removed(&mut self) -> Option<()> {
         wait_for_redundancy().await?;
+        digests::check().await;
         let first = world().machines.get()[0];
         let groups = first.node()?.groups;
         guide::remove(groups.node()).await.ok()?;
