@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use quorate_env::backoff::Backoff;
 use quorate_env::network::limits::{BACKOFF_MAX, BACKOFF_MIN, RELAY_DELAY, STABLE_AFTER};
 use quorate_proto::Release;
@@ -224,25 +225,42 @@ impl Link {
 
     /// Opens a relayed stream whenever there is no route.
     async fn run_relays(&self) -> Infallible {
-        let mut backoff = Backoff::new(RELAY_DELAY, BACKOFF_MAX);
         loop {
-            sleep(backoff.next_delay()).await;
+            let mut exchange = self.open_relayed().await;
+            // A direct connection that was faster may already have requests.
             if self.has_direct() {
-                backoff.reset();
                 continue;
             }
-            match first_success(self.relays().into_iter().map(|relay| PeerStream::open(self, relay))).await {
-                // A direct connection that was faster may already have requests.
-                Ok(_) if self.has_direct() => {}
-                Ok(mut exchange) => {
-                    self.connects.fetch_add(1, Ordering::Relaxed);
-                    lock(&self.routes).relayed = Some(Arc::clone(&exchange.route));
-                    let relay = exchange.route.first_hop.node;
-                    tracing::warn!(peer = self.peer, relay, "connected to a peer through a relay");
-                    self.end_relayed(&exchange.receive(self).await);
-                    backoff.reset();
+            self.connects.fetch_add(1, Ordering::Relaxed);
+            lock(&self.routes).relayed = Some(Arc::clone(&exchange.route));
+            let relay = exchange.route.first_hop.node;
+            tracing::warn!(peer = self.peer, relay, "connected to a peer through a relay");
+            self.end_relayed(&exchange.receive(self).await);
+        }
+    }
+
+    /// Asks all relays in rounds, with growing pauses. A round does not wait for the earlier ones: a silent relay takes seconds to
+    /// fail, and one that has refused may have a route by then.
+    async fn open_relayed(&self) -> PeerStream {
+        let mut backoff = Backoff::new(RELAY_DELAY, BACKOFF_MAX);
+        let mut rounds = FuturesUnordered::new();
+        let mut pause = Box::pin(sleep(backoff.next_delay()));
+        loop {
+            tokio::select! {
+                biased;
+                Some(result) = rounds.next() => match result {
+                    Ok(exchange) => return exchange,
+                    Err::<_, String>(reason) => tracing::debug!(peer = self.peer, reason, "no node can relay to a peer"),
+                },
+                () = &mut pause => {
+                    if self.has_direct() {
+                        backoff.reset();
+                    } else {
+                        let attempts: Vec<_> = self.relays().into_iter().map(|relay| PeerStream::open(self, relay)).collect();
+                        rounds.push(first_success(attempts));
+                    }
+                    pause.set(sleep(backoff.next_delay()));
                 }
-                Err(reason) => tracing::debug!(peer = self.peer, reason, "no node can relay to a peer"),
             }
         }
     }

@@ -66,6 +66,21 @@ async fn a_stream_passes_several_relays_and_ends_when_its_sender_is_removed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn relays_are_asked_again_while_one_is_still_silent() {
+    let (nodes, proxies) = cluster(4).await;
+    for peer in 2..=4 {
+        nodes[0].wait_until_connected(peer).await;
+    }
+    // Node 3 is silent, and node 4 refuses until it knows node 2.
+    proxies[2].ignore_new_connections();
+    put_unreachable(&nodes[0], 2);
+    wait_for("a second request beside the first", || (proxies[2].waiting_connections() > 1).then_some(())).await;
+    nodes[3].put(2, nodes[1].address);
+    assert_eq!(wait_for_relay(&nodes[0], 2).await, 4);
+    assert_eq!(nodes[0].call(2, CATALOG, b"x").await, Ok(vec![2]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_refused_relay_does_not_make_its_client_think_that_it_was_removed() {
     let (nodes, _proxies) = cluster(3).await;
     put_unreachable(&nodes[0], 2);
