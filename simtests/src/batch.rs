@@ -97,8 +97,7 @@ fn run(options: &Options) -> Result<bool, String> {
     let end = options.first.saturating_add(options.seeds);
     let mut totals = run_seeds(options, options.first..end, Totals::default(), |_| start.elapsed() < options.limit);
     if options.coverage {
-        let lacks_any = |totals: &Totals| report_coverage(totals, false) > 0;
-        let wants_more = |totals: &Totals| start.elapsed() < options.limit && lacks_any(totals);
+        let wants_more = |totals: &Totals| start.elapsed() < options.limit && !totals.unreached().is_empty();
         let last_end = options.first.saturating_add(options.seeds.saturating_mul(COVERAGE_FACTOR_MAX));
         totals = run_seeds(options, end..last_end, totals, wants_more);
     }
@@ -121,7 +120,10 @@ fn run(options: &Options) -> Result<bool, String> {
         std::fs::write(file, simulate(options, seed, &without).timeline).map_err(|error| format!("{file}: {error}"))?;
         println!("The timeline of seed {seed} is in {file}");
     }
-    let unreached = report_coverage(&totals, options.coverage);
+    if options.coverage {
+        print_coverage(&totals);
+    }
+    let unreached = totals.unreached().len();
     let too_rare = report_rare_states(&totals, options.coverage);
     let unmet_pairs = if options.lasting { 0 } else { report_pairs(&totals) };
     let sum =
@@ -156,7 +158,10 @@ fn run_seeds(
                     && let Some(seed) = seeds.with(Iterator::next)
                 {
                     let report = simulate(options, seed, &options.without);
-                    totals.with(|totals| totals.add(seed, report));
+                    totals.with(|totals| {
+                        totals.add(seed, report);
+                        print_progress(totals, options);
+                    });
                 }
             });
         }
@@ -180,9 +185,25 @@ impl Totals {
                 *self.coverage.entry((topic.clone(), name)).or_default() += count;
             }
         }
-        if self.seeds.len().is_multiple_of(100) {
-            eprintln!("{} seeds, {} failed", self.seeds.len(), self.failures.len());
-        }
+    }
+
+    /// The expected names that no seed has reached, each after its topic.
+    fn unreached(&self) -> Vec<String> {
+        let expected = coverage::expected()
+            .into_iter()
+            .flat_map(|(topic, names)| names.into_iter().map(|name| (topic.to_owned(), name)));
+        expected.filter(|key| !self.coverage.contains_key(key)).map(|(topic, name)| format!("{topic} {name}")).collect()
+    }
+}
+
+fn print_progress(totals: &Totals, options: &Options) {
+    if !totals.seeds.len().is_multiple_of(100) {
+        return;
+    }
+    eprintln!("{} seeds, {} failed", totals.seeds.len(), totals.failures.len());
+    let unreached = totals.unreached();
+    if options.coverage && !unreached.is_empty() {
+        eprintln!("not reached yet: {}", unreached.join(", "));
     }
 }
 
@@ -268,17 +289,11 @@ fn report_rare_states(totals: &Totals, prints: bool) -> usize {
     too_rare
 }
 
-/// Returns how many names were never reached.
-fn report_coverage(totals: &Totals, prints: bool) -> usize {
-    let mut unreached = 0;
+fn print_coverage(totals: &Totals) {
     for (topic, names) in coverage::expected() {
         for name in names {
             let count = totals.coverage.get(&(topic.to_owned(), name.clone()));
-            unreached += usize::from(count.is_none());
-            if prints {
-                println!("{topic:16} {name:30} {:>9}", count.map_or_else(|| "NEVER".to_owned(), u64::to_string));
-            }
+            println!("{topic:16} {name:30} {:>9}", count.map_or_else(|| "NEVER".to_owned(), u64::to_string));
         }
     }
-    unreached
 }
