@@ -71,6 +71,7 @@ async fn relays_are_asked_again_while_one_is_still_silent() {
     for peer in 2..=4 {
         nodes[0].wait_until_connected(peer).await;
     }
+    nodes[1].put(4, nodes[3].address);
     // Node 3 is silent, and node 4 refuses until it knows node 2.
     proxies[2].ignore_new_connections();
     put_unreachable(&nodes[0], 2);
