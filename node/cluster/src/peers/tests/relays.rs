@@ -56,7 +56,9 @@ async fn a_stream_passes_several_relays_and_ends_when_its_sender_is_removed() {
     for (node, peer) in [(1, 3), (2, 2), (2, 4), (3, 3)] {
         nodes[node].put(peer, nodes[usize::try_from(peer).unwrap() - 1].address);
     }
-    assert_eq!(wait_for_relay(&nodes[0], 4).await, 2);
+    for peer in [3, 4] {
+        assert_eq!(wait_for_relay(&nodes[0], peer).await, 2);
+    }
     assert_eq!(nodes[0].call(4, CATALOG, b"x").await, Ok(vec![4]));
     assert!(nodes[0].peers.exited().is_empty(), "a firewall can refuse the connections to a node that runs");
 
