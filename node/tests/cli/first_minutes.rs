@@ -98,7 +98,7 @@ async fn the_sample_is_a_month_of_runs_in_a_new_folder() {
     let headline: String = figures.split_once("Most work waits at").unwrap().1.chars().take(200).collect();
     assert!(headline.contains("Finance approval"), "{headline}");
     assert!(browser.page("/stuck").await.contains("Overdue"));
-    assert!(server.log().contains("audit@example.com"), "{}", server.log());
+    server.wait_for_log("audit@example.com");
     let inbox = Browser::sign_in(&dev, "audit@example.com").await.page("/").await;
     assert!(inbox.contains("All decided") && !inbox.contains("Try it with a sample"), "{inbox}");
     super::books::sample::check_books(data.to_str().unwrap());

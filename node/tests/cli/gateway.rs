@@ -134,7 +134,7 @@ async fn dev_makes_a_held_call_after_a_restart_and_keeps_or_replaces_its_key() {
 
     let (mut server, _) = bed.dev_with_gateway();
     assert_eq!(key(), first_key);
-    assert!(server.log().contains("agent-calls: unchanged"), "{}", server.log());
+    server.wait_for_log("agent-calls: unchanged");
     bed.succeed(&format!("agent-keys revoke {}", first_key.trim()));
     server.signal(Signal::TERM);
     assert_eq!(server.wait_for_exit(), Some(0), "{}", server.log());

@@ -188,7 +188,7 @@ fn data_folders_of_dev_are_private_and_keep_their_nodes() {
     }
     mode(0o755);
     let server = start(&data, &["--nodes", "3", "--test-clock"]);
-    assert!(server.log().contains("changed its mode from 755 to 700"), "{}", server.log());
+    server.wait_for_log("changed its mode from 755 to 700");
     assert_eq!(std::fs::metadata(&data).unwrap().permissions().mode() & 0o777, 0o700);
 }
 

@@ -69,7 +69,7 @@ async fn only_the_operators_of_operated_by_control_a_shared_server() {
     node.assert_refused("acme", "set operated_by to").await;
     node.assert_refused("other", "set operated_by to").await;
     assert_eq!(node.call("other", "POST", "/drafts", FILE).await.0, 200);
-    assert!(node.server.log().contains(r#""setting":"operated_by""#), "{}", node.server.log());
+    node.server.wait_for_log(r#""setting":"operated_by""#);
     let (status, out, err) =
         run(&["config", "check", "--config", node.folder.0.join("quorate.yaml").to_str().unwrap()]);
     assert!(status == 0 && err.contains("operated_by: "), "{out}{err}");

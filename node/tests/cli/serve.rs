@@ -76,7 +76,7 @@ async fn serve_takes_its_settings_from_a_file() {
             client.get(format!("http://{listen}/{path}")).header("host", "192.0.2.7:8080").send().await.unwrap();
         assert_eq!((answer.status().as_u16(), answer.text().await.unwrap()), (200, text.to_owned()));
     }
-    let line = server.log().lines().find(|line| line.contains("serving")).unwrap().to_owned();
+    let line = server.wait_for_log("serving").lines().find(|line| line.contains("serving")).unwrap().to_owned();
     assert_eq!(serde_json::from_str::<Value>(&line).unwrap()["message"], "serving");
     // A second server with the same data folder is refused.
     let (status, _, err) = binary::status_and_text(
@@ -95,7 +95,7 @@ async fn serve_takes_its_settings_from_a_file() {
     std::fs::set_permissions(folder.0.join("data"), std::fs::Permissions::from_mode(0o755)).unwrap();
     let server = Server::start(&folder.0, &["serve", "--config", file.to_str().unwrap()]);
     assert_eq!(run(&["ready", "--wait", "60", &base]).0, 0, "{}", server.log());
-    assert!(server.log().contains("changed its mode from 755 to 700"), "{}", server.log());
+    server.wait_for_log("changed its mode from 755 to 700");
 }
 
 /// An operator can install a server first, and configure its issuers later.
@@ -139,11 +139,7 @@ fn dev_stops_while_it_waits_for_a_leader() {
     }
     let mut server =
         Server::start(&data, &["dev", "--data", data.to_str().unwrap(), "--listen", "127.0.0.1:0", "--nodes", "3"]);
-    let started = std::time::Instant::now();
-    while !server.log().contains("waiting for the catalog") {
-        assert!(started.elapsed() < Duration::from_mins(1), "{}", server.log());
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    server.wait_for_log("waiting for the catalog");
     let stopped = std::time::Instant::now();
     server.signal(Signal::TERM);
     assert_eq!(server.wait_for_exit(), Some(0), "{}", server.log());

@@ -43,7 +43,7 @@ async fn a_damaged_node_stops_and_can_be_replaced() {
     let error = "differs from that of a majority";
     let readiness = cluster.wait_for_readiness(1, &[error]).await;
     assert!(readiness.contains("shard 0") && readiness.contains("replace this node"), "{readiness}");
-    assert!(cluster.log(1).contains(error), "{}", cluster.log(1));
+    cluster.wait_for_log(1, error).await;
     let (_, metrics) = http("GET", &format!("{}/metrics", cluster.admin_url(1)), "", "").await;
     let metrics = metrics.as_str().unwrap();
     let is_set = |name| metrics.lines().any(|line| line.starts_with(name) && line.ends_with(" 1"));

@@ -143,11 +143,7 @@ async fn a_node_with_rejoin_comes_back_unless_its_removal_is_final() {
     let (status, text) = command(&cluster, 0, &["remove", "5", "--final"]);
     assert!(status == 0 && !text.contains("warning"), "{text}");
     cluster.wait_for_readiness(3, &["stop it, or start it with an empty data folder"]).await;
-    let start = Instant::now();
-    while !cluster.log(3).contains("the removal of this node is final") {
-        assert!(start.elapsed() < TIMEOUT, "{}", cluster.log(3));
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    cluster.wait_for_log(3, "the removal of this node is final").await;
     wait(&cluster, 0, &["--nodes", "3"]);
 }
 

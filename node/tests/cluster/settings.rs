@@ -40,11 +40,7 @@ async fn other_keys_stores_and_audiences_are_reported_until_they_are_corrected()
     cluster.wait_for_readiness(0, &[&keys]).await;
     // The retention rules differ, too, until all nodes have reported theirs.
     wait_for(async || gauge(&cluster, 0, "quorate_settings_unequal").await, |count: &u64| *count == 3).await;
-    let start = Instant::now();
-    while !cluster.log(2).contains("encrypt the backup, and this node has no key") {
-        assert!(start.elapsed() < TIMEOUT, "{}", cluster.log(2));
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
+    cluster.wait_for_log(2, "encrypt the backup, and this node has no key").await;
     assert_eq!(gauge(&cluster, 2, "quorate_backup_bytes_total").await, 0, "nothing is stored in plain text");
 
     for index in [1, 2] {

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_load::readiness::Readiness;
 use quorate_load::server_process::{ServerProcess, Signal};
@@ -110,6 +110,19 @@ impl Server {
 
     pub fn log(&self) -> String {
         self.0.log().unwrap()
+    }
+
+    /// Returns the log once it has this text. A running server can respond before it has written the line about that.
+    pub fn wait_for_log(&self, text: &str) -> String {
+        let start = Instant::now();
+        loop {
+            let log = self.log();
+            if log.contains(text) {
+                return log;
+            }
+            assert!(start.elapsed() < Duration::from_mins(1), "no {text:?} in\n{log}");
+            std::thread::sleep(Duration::from_millis(50));
+        }
     }
 
     pub fn signal(&self, signal: Signal) {

@@ -137,6 +137,11 @@ impl Cluster {
         self.servers.nodes[index].process.log().unwrap_or_default()
     }
 
+    /// See [`Server::wait_for_log`].
+    pub async fn wait_for_log(&self, index: usize, text: &str) {
+        wait_for(async || self.log(index), |log| log.contains(text)).await;
+    }
+
     /// The last lines of all nodes. What one node reports often has its cause on another.
     fn log_ends(&self) -> String {
         const LINES: usize = 12;

@@ -21,7 +21,7 @@ async fn each_time_stays_restorable_and_a_node_without_the_old_key_stores_nothin
         cluster.set(0, "backup.other_keys_env", &json!(others));
         cluster.start_and_wait(0).await;
         if others.is_empty() {
-            wait_for(async || cluster.log(0), |log| log.contains("backup.other_keys_env")).await;
+            cluster.wait_for_log(0, "backup.other_keys_env").await;
             assert_eq!(cluster.backup_files(""), files);
         }
     }

@@ -32,7 +32,7 @@ async fn empty_nodes_wait_beside_their_backup_until_one_is_restored() {
     for index in 0..3 {
         let answer = cluster.wait_for_readiness(index, &[&format!("{HAS_BACKUP} {id}")]).await;
         assert!(answer.starts_with("not ready") && answer.contains("quorate restore"), "{answer}");
-        assert!(cluster.log(index).contains("backup.start_empty"), "{}", cluster.log(index));
+        cluster.wait_for_log(index, "backup.start_empty").await;
     }
     let error = cluster.command(&["restore"], 1).unwrap_err();
     assert!(error.contains("Stop its node"), "{error}");
@@ -61,7 +61,7 @@ async fn restore_and_drill_do_not_choose_an_empty_start() {
 
     cluster.start(0);
     cluster.wait_for_readiness(0, &[HAS_BACKUP]).await;
-    assert!(cluster.log(0).contains(HAS_BACKUP), "{}", cluster.log(0));
+    cluster.wait_for_log(0, HAS_BACKUP).await;
     cluster.stop(0);
     cluster.set(0, "backup.start_empty", &json!(true));
     cluster.start_and_wait(0).await;
