@@ -1,13 +1,11 @@
 //! An operator who replaces machines by the guide. Each step follows as soon as the cluster says that it is safe.
 
-use std::time::Duration;
-
 use futures_util::future::join_all;
 use quorate_cluster::cluster::topology::Topology;
 use quorate_model::admin::GateQuery;
 
 use super::Fault;
-use super::operations::REPLACING;
+use super::operations::{PATIENCE, REPLACING};
 use super::volumes::replace;
 use crate::clients::owner::operate;
 use crate::dice::dice;
@@ -17,8 +15,6 @@ use crate::ports::disk::Disk;
 use crate::report;
 use crate::world::{within, world};
 
-/// How long the operator waits for a healthy cluster before the work.
-const PATIENCE: Duration = Duration::from_secs(15);
 /// A message with these words tells the operator to delete the node's data.
 const DELETE_ADVICE: &str = "empty data folder";
 

@@ -20,6 +20,8 @@ use crate::world::{within, world};
 
 /// Held while a replica is missing for good. The operator never gives up a second one meanwhile.
 pub(super) static REPLACING: Mutex<()> = Mutex::const_new(());
+/// How long the operator waits for a healthy cluster before the work.
+pub(super) const PATIENCE: Duration = Duration::from_secs(15);
 
 /// Waits a little until the cluster is healthy, and each group can lose a replica.
 pub(super) async fn wait_for_redundancy() -> Option<()> {
@@ -102,7 +104,8 @@ impl Fault {
     /// The orchestrator drops the last machine. If it is killed before it has left, the operator brings it back.
     pub(super) async fn scale_down(&mut self) -> Option<()> {
         let _replacing = REPLACING.try_lock().ok().filter(|_| has_spare_node())?;
-        within(Duration::from_secs(5), liveness::is_healthy).await.ok()?;
+        // That machine has joined after the founders, and may still be getting its replicas.
+        within(PATIENCE, liveness::is_healthy).await.ok()?;
         let join_list = world().join_list.get();
         let machine = world().machines.with(|machines| machines.pop_if(|last| !join_list.contains(&last.number)))?;
         let stopped = timeout(self.lasts * 3, machine.stop()).await;
