@@ -22,7 +22,7 @@ const PAUSE_FACTOR: u32 = 3;
 const RETRY: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_mins(5));
 
 /// When a group may try again after a failed base.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Retry {
     at: tokio::time::Instant,
     backoff: Backoff,

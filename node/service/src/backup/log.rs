@@ -7,7 +7,7 @@ use quorate_raft::raft::RaftGroups;
 use quorate_statemachine::shard::usage;
 
 use super::BackupError;
-use super::base::write_origin;
+use super::base::{Retry, write_origin};
 use super::storage::{Base, GroupProgress, IntactFiles, Segment, Storage, folder};
 
 /// Approximate size of the entries in one file.
@@ -26,6 +26,10 @@ pub(super) struct StoredGroup {
     pub(super) next: Option<u64>,
     /// The point up to which the group can be restored.
     pub(super) progress: Option<GroupProgress>,
+    /// The group is an added shard whose empty state is not stored yet. Any other first base would lose the times before it.
+    pub(super) needs_origin: bool,
+    /// Set if the last base has failed, be it the origin or a later one.
+    pub(super) retry: Option<Retry>,
     intact: IntactFiles,
 }
 
@@ -87,7 +91,7 @@ impl StoredGroup {
         let own = groups.archived_entries(group, (end, end), 1).await?.and_then(|mut entries| entries.pop());
         let is_same_log = own.is_some_and(|own| last.map_or(own.term == newest.term, |last| last == own));
         let (start, next) = (newest.index + 1, is_same_log.then_some(end + 1));
-        Ok(Self { term, bases, start, next, progress, intact: IntactFiles::default() })
+        Ok(Self { term, bases, start, next, progress, ..Self::default() })
     }
 
     /// Checks the chain's files. If one is missing or damaged, the group needs a new base. Older bases that are gone no longer count.
@@ -97,7 +101,7 @@ impl StoredGroup {
             && let Some(why) = storage.find_break(group, next - 1, &mut self.intact).await?
         {
             log_break(group, &why);
-            *self = Self { term: self.term, start: next, next: Some(next), ..Self::default() };
+            *self = Self { term: self.term, start: next, next: Some(next), retry: self.retry, ..Self::default() };
         }
         if self.bases.len() > 1 {
             let (whole, known) = (storage.whole_bases(group).await?, self.bases.len());
@@ -114,6 +118,16 @@ impl StoredGroup {
         self.bases.last().is_some_and(|base| base.index + 1 >= self.start)
     }
 
+    /// False during the pause after a failed base.
+    pub(super) fn may_write_base(&self) -> bool {
+        self.retry.as_ref().is_none_or(Retry::is_due)
+    }
+
+    /// Starts a longer pause if an attempt to write a base has failed, and ends the pauses otherwise.
+    pub(super) fn note_attempt<T>(&mut self, written: &Result<T, BackupError>) {
+        self.retry = written.is_err().then(|| Retry::after(self.retry));
+    }
+
     /// Stores the new entries. Then every write that was answered before `through`, a past time, is stored.
     /// `catalog_since`: the earliest time to which the catalog can be restored.
     pub(super) async fn store_log(
@@ -128,11 +142,12 @@ impl StoredGroup {
         let mut bytes = 0;
         let is_added = matches!(group, GroupId::Shard(shard) if shard >= groups.shards().initial);
         // Only a log with the entry 0 begins with an empty state. That of a restored shard has none.
-        let needs_origin =
+        let begins_empty =
             is_added && self.bases.is_empty() && groups.archived_entries(group, (0, 0), 1).await?.is_some();
-        if needs_origin && self.next.is_none() {
+        if begins_empty && self.next.is_none() {
             (self.start, self.next) = (1, Some(1));
         }
+        self.needs_origin = begins_empty && self.start == 1;
         while self.next.is_none_or(|next| next <= state.index) {
             let first = self.next.unwrap_or_default();
             let entries = match self.next {
@@ -146,12 +161,16 @@ impl StoredGroup {
                 // The log was purged, or nothing is stored yet. Continue after a new base.
                 self.start = state.index + 1;
                 self.next = Some(self.start);
+                self.needs_origin = false;
             }
         }
         // After the log, so that each origin has one.
-        if needs_origin && self.start == 1 {
-            let (origin, size) = write_origin(storage, groups, group).await?;
+        if self.needs_origin && self.may_write_base() {
+            let written = write_origin(storage, groups, group).await;
+            self.note_attempt(&written);
+            let (origin, size) = written?;
             self.bases.push(origin);
+            self.needs_origin = false;
             bytes += size;
         }
         if let Some(oldest) = self.bases.first().filter(|_| self.has_base()) {

@@ -13,7 +13,7 @@ use quorate_proto::GroupId;
 use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::RaftGroups;
 
-use super::base::{Retry, oldest_needed, write_base};
+use super::base::{oldest_needed, write_base};
 use super::log::StoredGroup;
 use super::storage::{Base, NodeProgress, Storage, folder};
 use super::{BackupError, BackupMonitor, BackupOptions, GroupProgress};
@@ -52,8 +52,6 @@ struct LoopState {
     /// The last stored entry of each group, and [`RaftGroups::log_bytes`] when that became known.
     stored: BTreeMap<GroupId, (u64, u64)>,
     checked_at: Option<Instant>,
-    /// The groups whose last base has failed.
-    failed_bases: BTreeMap<GroupId, Retry>,
 }
 
 /// One pass over the groups that this node leads.
@@ -151,7 +149,6 @@ impl Backup {
             .map(|group| (group.group, group.term))
             .collect();
         state.led.retain(|group, stored| leads.get(group) == Some(&stored.term));
-        state.failed_bases.retain(|group, _| leads.contains_key(group));
         let mut known = std::mem::take(&mut state.led);
         let stored = stream::iter(leads).map(|(group, term)| {
             let (known, round) = (known.remove(&group), &round);
@@ -168,7 +165,7 @@ impl Backup {
         self.write_progress(state, &round.storage, &round.progress).await?;
         match failed {
             Some(error) => self.monitor.failed(&error.to_string()),
-            None if state.failed_bases.is_empty() => self.monitor.succeeded(),
+            None if state.led.values().all(|stored| stored.retry.is_none()) => self.monitor.succeeded(),
             None => {}
         }
         Ok(())
@@ -250,7 +247,7 @@ impl Backup {
         let needed: Vec<_> = state
             .led
             .iter()
-            .filter(|(group, stored)| needs_base(stored) && state.failed_bases.get(*group).is_none_or(Retry::is_due))
+            .filter(|(_, stored)| needs_base(stored) && !stored.needs_origin && stored.may_write_base())
             .map(|(group, stored)| (*group, stored.bases.clone()))
             .collect();
         let storage = state.storage.clone().filter(|_| !needed.is_empty())?;
@@ -297,14 +294,13 @@ impl Backup {
 
     fn add_bases(&self, state: &mut LoopState, written: Vec<(GroupId, Result<Vec<Base>, BackupError>)>) {
         for (group, bases) in written {
-            let previous = state.failed_bases.remove(&group);
-            match (bases, state.led.get_mut(&group)) {
-                (Ok(bases), Some(stored)) => stored.bases = bases,
-                (Ok(_), None) => {}
-                (Err(error), _) => {
-                    state.failed_bases.insert(group, Retry::after(previous));
-                    self.monitor.failed(&format!("{}: {error}", folder(group)));
-                }
+            if let Err(error) = &bases {
+                self.monitor.failed(&format!("{}: {error}", folder(group)));
+            }
+            let Some(stored) = state.led.get_mut(&group) else { continue };
+            stored.note_attempt(&bases);
+            if let Ok(bases) = bases {
+                stored.bases = bases;
             }
         }
     }

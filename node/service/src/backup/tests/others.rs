@@ -64,6 +64,40 @@ async fn an_added_shard_leaves_no_hole_in_the_times_that_can_be_restored() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_refused_origin_pauses_and_no_other_base_takes_its_place() {
+    let node = TestNode::start(Folder::new()).await;
+    node.mount();
+    node.write(0..1).await;
+    node.back_up().await;
+    let since = async || node.storage().progress().await.unwrap().iter().map(|group| group.since).max();
+    let earliest = since().await;
+    let manifest = node.folder.path().join(format!("mount/backup/c1/shard-1/base-{:020}-node-1.json", 0));
+    std::fs::create_dir_all(manifest.join("blocked")).unwrap();
+    node.clock.advance(HOUR);
+    node.add_shard(1).await;
+    let file = FileId(ShardedId { shard: 1, random: [7; 10] });
+    let command = Command::Shard(ShardCommand::StoreChunk { file, index: 0, bytes: vec![1] });
+    node.groups.propose(ADDED, command).await.unwrap().unwrap();
+
+    let errors = node.monitor.errors.get();
+    for _ in 0..100 {
+        node.groups.request_backup([]).await;
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    let attempts = node.monitor.errors.get() - errors;
+    assert!((2..=5).contains(&attempts), "{attempts} attempts in ten seconds");
+    node.clock.advance(DAY);
+    node.groups.request_backup([]).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert!(node.monitor.problem().unwrap().contains("shard-1"), "{:?}", node.monitor.problem());
+
+    std::fs::remove_dir_all(manifest).unwrap();
+    tokio::time::sleep(Duration::from_mins(1)).await;
+    node.back_up().await;
+    assert_eq!((since().await, node.monitor.problem()), (earliest, None));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_group_that_its_leader_does_not_back_up_is_a_problem_of_the_other_nodes() {
     let node = TestNode::start(Folder::new()).await;
     node.mount();
