@@ -128,6 +128,10 @@ impl Swarm {
         self.is_manager_away = !self.is_manager_away;
         let deputy = self.is_manager_away.then(|| dice().of(&[REQUESTER, REQUESTER, "director-5"]));
         report::note(format_args!("the manager has the deputy {deputy:?}"));
+        // After a sign-in, the server also knows the deputy's identity id, and hands the work over with both names.
+        if let Some(deputy) = deputy.filter(|_| dice().percent(50)) {
+            operate(deputy, |node, caller, _| async move { Ok(node.api.name_person(&caller, None).await?) }).await;
+        }
         operate(MANAGER, move |node, caller, id| async move {
             let human = Human::new(&caller)?;
             let Some(deputy) = deputy else {
