@@ -16,7 +16,7 @@ pub mod payments;
 mod person;
 pub mod processes;
 mod protected;
-mod repairs;
+pub mod repairs;
 mod run_keys;
 pub mod schedules;
 pub mod webhooks;

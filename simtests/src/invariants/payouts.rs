@@ -6,13 +6,15 @@
 
 use std::time::Duration;
 
+use quorate_proto::shard::Action as RunAction;
 use serde_json::Value;
 
 use super::bank::{self, Account};
-use super::ledger;
+use super::{ledger, timers};
 use crate::clients::payments::order::{KEY, Order, Request};
 use crate::clients::payments::routine;
 use crate::clients::payments::shown::Action;
+use crate::clients::{OPERATOR, repairs};
 use crate::record::Run;
 use crate::report;
 use crate::rules::{self, ActionRule, Rules};
@@ -122,7 +124,16 @@ pub async fn check_routine_runs_end() {
     // The longest first, since a run that cannot end has had the most attempts.
     open.sort_by_key(|run| usize::MAX - run.rows.len());
     for run in open.iter().take(CONTINUED_RUNS_MAX) {
+        end_claims_of_wrong_clocks(run).await;
         check_ends(routine::NAME, &run.id.to_string()).await;
+    }
+}
+
+/// What an operator does after a jump of the clock (`docs/operators/retention.md`).
+async fn end_claims_of_wrong_clocks(run: &Run) {
+    for step in timers::leases_of_wrong_clocks(run) {
+        let (step, reason) = (run.document.process.steps[step as usize].id.clone(), "the clock was wrong".to_owned());
+        repairs::send(OPERATOR, run.id, RunAction::EndClaim { run: run.id, step, holder: None, reason }).await;
     }
 }
 

@@ -91,6 +91,17 @@ pub async fn check_clocks_are_reset() {
     });
 }
 
+/// The steps with a lease that began while all clocks were ahead. It keeps its time when they are set back.
+pub fn leases_of_wrong_clocks(run: &Run) -> Vec<u32> {
+    const LONGER_THAN_ANY_LEASE: Span = Span(30 * 24 * 3_600_000);
+    if world().clocks_ahead_until.get().is_zero() {
+        return Vec::new();
+    }
+    let latest = world().now().plus(LONGER_THAN_ANY_LEASE);
+    let timers = check_none_is_early(run).into_iter();
+    timers.filter(|((_, kind), at)| *kind == "lease" && *at > latest).map(|((step, _), _)| step).collect()
+}
+
 /// Without any call.
 pub async fn check_none_is_lost() {
     let soon = world().now().plus(Span(1000));
