@@ -41,6 +41,8 @@ pub struct World {
     pub clocks_ahead_until: Shared<Duration>,
     pub has_had_fault: Shared<bool>,
     skipped: Shared<Span>,
+    /// The jumps of all clocks, each with its virtual time, that nobody has seen the nodes follow.
+    pub jumps: Shared<Vec<(Duration, Span)>>,
 }
 
 pub fn world() -> &'static World {
@@ -68,12 +70,20 @@ impl World {
             clocks_ahead_until: Shared::default(),
             has_had_fault: Shared::new(false),
             skipped: Shared::new(Span(0)),
+            jumps: Shared::default(),
         });
     }
 
     /// The true time of day.
     pub fn now(&self) -> Timestamp {
         system_time().plus(self.skipped.get())
+    }
+
+    /// The time of day without the latest jumps. A node ignores a jump until it has seen that the majority has jumped, too.
+    pub fn now_without_fresh_jumps(&self) -> Timestamp {
+        const AGREEMENT_TIME: Duration = Duration::from_secs(2);
+        let fresh = self.jumps.get().into_iter().filter(|(at, _)| elapsed() < *at + AGREEMENT_TIME);
+        Timestamp(self.now().0 - fresh.map(|(_, span)| span.0.cast_signed()).sum::<i64>())
     }
 
     pub fn are_clocks_ahead(&self) -> bool {
@@ -83,6 +93,7 @@ impl World {
     /// All clocks jump forward. So waits of minutes and days end within a short simulation.
     pub fn skip(&self, span: Span) {
         self.skipped.with(|skipped| skipped.0 += span.0);
+        self.jumps.with(|jumps| jumps.push((elapsed(), span)));
     }
 
     pub fn nodes(&self) -> Vec<RunningNode> {

@@ -25,7 +25,7 @@ pub(super) type ActionId = (&'static str, u32);
 
 #[derive(Default)]
 struct Books {
-    /// The virtual time and the time of day at which an agent first asked to begin each action.
+    /// The virtual time at which an agent first asked to begin each action, and the earliest time of day that the cluster had then.
     asked: BTreeMap<ActionId, (Duration, Timestamp)>,
     returns: Vec<Return>,
     /// What each paid action has added, by counter.
@@ -48,7 +48,8 @@ fn with_books<T>(work: impl FnOnce(&mut Books) -> T) -> T {
 
 /// Before an agent asks the cluster.
 pub fn announce(run: &'static str, action: u32) {
-    with_books(|books| _ = books.asked.entry((run, action)).or_insert((elapsed(), world().now())));
+    let asked = (elapsed(), world().now_without_fresh_jumps());
+    with_books(|books| _ = books.asked.entry((run, action)).or_insert(asked));
 }
 
 /// Runs `send`, which returns a step. Unless it succeeds, that can take effect at any later time.

@@ -73,6 +73,7 @@ pub async fn skip_and_wait_for_clocks(span: Span) {
         })
         .await;
     }
+    world().jumps.with(Vec::clear);
 }
 
 pub async fn wait_until_healthy() {
