@@ -2,13 +2,16 @@
 
 use std::ffi::OsStr;
 use std::path::Path;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
 use crate::Error;
-use crate::readiness::{POLL_INTERVAL, READY_TIMEOUT};
+use crate::readiness::POLL_INTERVAL;
 use crate::server_process::ServerProcess;
+
+/// With `--sample`, the server first builds a month of runs. A development build on a busy machine needs over a minute for that.
+const START_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// A server on free ports that logs to `server.log` in `data`. Does not start it yet.
 pub fn process(binary: &Path, data: &Path, options: &[&str]) -> ServerProcess {
@@ -31,8 +34,8 @@ pub fn start(process: &mut ServerProcess, data: &Path) -> Result<Value, Error> {
             return Ok(site);
         }
         process.check_running()?;
-        if start.elapsed() > READY_TIMEOUT {
-            return Err(format!("the server has not written {} after {READY_TIMEOUT:?}", file.display()).into());
+        if start.elapsed() > START_TIMEOUT {
+            return Err(format!("the server has not written {} after {START_TIMEOUT:?}", file.display()).into());
         }
         std::thread::sleep(POLL_INTERVAL);
     }
