@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use agentprocess::time::Timestamp;
 use quorate_model::view::instruction::in_utc;
+use quorate_proto::FeatureLevels;
 use quorate_service::operations::Inspector;
 
 use super::consents::CLOCK_SLACK_MS;
@@ -77,7 +78,9 @@ pub fn check_stop(bank: &Bank, case: usize, order: &Order, limit: &Limit) {
     }
     let total = most_used(bank, limit, order) + limit.taken_by(order, order);
     require!(total > limit.at_most(), "{limit:?} stops {order:?} of {:?}, although the sum is only {total}", run.id);
+    let may_have_grown = bank.entries.iter().any(|it| awaits_retry(bank, it) && limit.taken_by(&it.order, order) > 0);
     let is_promised = run.proposals == 1
+        && !may_have_grown
         && limit.when_full != WhenFull::Wait
         && run
             .waivers
@@ -151,6 +154,13 @@ fn can_be_recounted(bank: &Bank, entry: &Entry) -> bool {
     entry.kind != EntryKind::Completion && !bank.erased_runs.contains(entry.run)
 }
 
+/// At the old level, an action that people report twice counts only from the first report.
+fn keeps_earlier_time(bank: &Bank, entry: &Entry) -> bool {
+    let is_by_hand = |entry: &Entry| matches!(entry.kind, EntryKind::ByHand | EntryKind::Completion);
+    let is_earlier = |other: &Entry| is_by_hand(other) && other.order == entry.order && other.at < entry.at;
+    entry.feature_level < FeatureLevels::EFFECTS && is_by_hand(entry) && bank.entries_of(entry.case).any(is_earlier)
+}
+
 fn least_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
     let now = Timestamp(world().now().0 + CLOCK_SLACK_MS);
     let mut counted = Vec::new();
@@ -162,11 +172,16 @@ fn least_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
         let has_call = entry.has_open_call || bank.entries_of(entry.case).any(is_called);
         let has_own_use = entry.kind != EntryKind::Completion || !has_call;
         let id = (entry.case, &entry.order, entry.is_call());
-        if is_known && is_judged && has_own_use && !counted.contains(&id) {
+        if is_known && is_judged && has_own_use && !keeps_earlier_time(bank, entry) && !counted.contains(&id) {
             counted.extend(limit.still_counts(Timestamp(entry.at.0 - CLOCK_SLACK_MS), now).then_some(id));
         }
     }
     counted.into_iter().map(|(_, other, _)| limit.taken_by(other, order)).sum()
+}
+
+/// Such a call keeps its room for a next try. Each attempt at that starts its period again, even if another limit stops it.
+fn awaits_retry(bank: &Bank, entry: &Entry) -> bool {
+    entry.is_denied && !bank.cases[entry.case].run.has_ended
 }
 
 fn most_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
@@ -175,12 +190,10 @@ fn most_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
         // A recount also passes over a try that did not happen. Its room can go to the next try, with the longer of both periods.
         let was_denied = entry.is_denied || entry.corrected_at.is_some();
         let has_older_period = entry.at < limit.since && (was_denied || !can_be_recounted(bank, entry));
-        // It keeps its room for a next try, and each attempt at that starts its period again.
-        let awaits_retry = entry.is_denied && !bank.cases[entry.case].run.has_ended;
         let latest_attempt = entry.corrected_at.unwrap_or(entry.at);
         entry.kind != EntryKind::Skip
             && (has_older_period
-                || awaits_retry
+                || awaits_retry(bank, entry)
                 || limit.still_counts(Timestamp(latest_attempt.0 + CLOCK_SLACK_MS), now))
     };
     bank.entries.iter().filter(may_count).map(|entry| limit.taken_by(&entry.order, order)).sum()

@@ -166,7 +166,7 @@ impl Bank {
         self.policy.features.has(feature)
     }
 
-    /// While it stays the same, no counter grows.
+    /// While it stays the same, only the attempt at a retry can add to a counter.
     pub fn state(&self) -> (usize, usize) {
         (self.policy_changes, self.entries.len())
     }
