@@ -223,7 +223,7 @@ fn succession(setup: &Setup, mut dice: Dice) -> Setup {
 fn swarm(setup: &Setup, mut dice: Dice) -> Setup {
     let features = Features::draw(&mut dice);
     let has_limits = features.has(Feature::Limits) || features.has(Feature::SeveralLimits);
-    let nodes = if has_limits && dice.percent(25) { 3 } else { 1 };
+    let nodes = if has_limits && dice.percent(62) { 3 } else { 1 };
     Setup {
         features,
         nodes,

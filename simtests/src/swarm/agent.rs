@@ -249,7 +249,7 @@ impl Swarm {
             Fate::Unreachable,
             Fate::Unreachable,
         ];
-        let fate = if self.happens(25) { dice().of(&troubles) } else { Fate::Paid };
+        let fate = if self.happens(35) { dice().of(&troubles) } else { Fate::Paid };
         report::note(format_args!("call {number} of {} brings the bank {order:?}: {fate:?}", claim.run));
         let is_paid = !matches!(fate, Fate::Refused | Fate::RequestLost | Fate::Unreachable);
         let mut entry = self.bank.entry(case, order, EntryKind::Call(number), is_paid);

@@ -10,10 +10,11 @@ use super::limit::{NAMES, ONCE, TOTALS};
 use super::order::Order;
 use super::page::{Action, Page, limits_in, names_limit};
 use super::people::Button;
-use super::policy::RECHECK;
+use super::policy::{RECHECK, REVIEW};
 use super::requests::feature_level;
 use crate::dice::dice;
 use crate::invariants::consents;
+use crate::rare::{self, RareState};
 use crate::world::world;
 
 impl Swarm {
@@ -40,6 +41,9 @@ impl Swarm {
             Button::Correct { action, pointer, corrected } => self.correct(case, page, *action, pointer, corrected),
             Button::Reject => {
                 self.bank.mark_case(Feature::Rework, case);
+                if [REVIEW, RECHECK].contains(&page.step()) && self.bank.entries_of(case).any(Entry::is_call) {
+                    rare::reach(RareState::ReworkAfterCall);
+                }
                 if page.step() != RECHECK {
                     self.bank.cases[case].run.consents.clear();
                 }
@@ -49,6 +53,9 @@ impl Swarm {
             Button::MadeByHand => self.add_entry(case, &orders[0], EntryKind::ByHand, true),
             Button::Complete => {
                 consents::check_completion(page, unfinished);
+                if page.asks("limit") {
+                    rare::reach(RareState::CompletedByHand);
+                }
                 for action in unfinished {
                     self.add_entry(case, &action.order, EntryKind::Completion, dice().percent(80));
                     let entry = self.bank.entries.last_mut().expect("the new entry");

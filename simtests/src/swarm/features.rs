@@ -62,6 +62,23 @@ const ALL: [Feature; 15] = [
     Feature::SeveralTiers,
 ];
 
+impl Feature {
+    /// In percent. Those that several [rare states](crate::rare) need are on more often, and protection prevents one.
+    fn chance(self) -> u64 {
+        match self {
+            Self::ByHand
+            | Self::Limits
+            | Self::SeveralLimits
+            | Self::Cancellation
+            | Self::SeveralTiers
+            | Self::Restore => 75,
+            Self::Corrections | Self::Skips => 60,
+            Self::Expiry | Self::Deputies | Self::Rework | Self::Erasure | Self::Rewording | Self::OldLevel => 50,
+            Self::Protected => 35,
+        }
+    }
+}
+
 /// One bit for each feature.
 #[derive(Clone, Copy, Default)]
 pub struct Features(u16);
@@ -69,7 +86,7 @@ pub struct Features(u16);
 impl Features {
     pub fn draw(dice: &mut Dice) -> Self {
         let mut features = Self::default();
-        for feature in ALL.into_iter().filter(|_| dice.percent(50)) {
+        for feature in ALL.into_iter().filter(|feature| dice.percent(feature.chance())) {
             features.0 |= 1 << feature as u16;
         }
         features

@@ -45,13 +45,16 @@ pub enum WhenFull {
 
 impl Limit {
     pub fn generate(name: &'static str, weekend: &'static Weekend) -> Self {
-        let calendar = Period::Calendar(dice().of(&["day", "day", "day", "week", "month", "quarter", "year"]), weekend);
+        let unit = if dice().percent(70) { "day" } else { dice().of(&["week", "month", "quarter", "year"]) };
+        let period = if dice().percent(80) { Period::Calendar(unit, weekend) } else { Period::Hours(6) };
         let mut choices = vec![WhenFull::Ask, WhenFull::AskGroup(DIRECTORS), WhenFull::AskGroup(CONTROLLERS)];
         choices.extend([WhenFull::Ask, WhenFull::Refuse]);
-        choices.extend((name != ONCE).then_some(WhenFull::Wait));
+        if name != ONCE {
+            choices.extend([WhenFull::Refuse, WhenFull::Wait, WhenFull::Wait]);
+        }
         Self {
             name,
-            period: if name == ONCE { Period::OncePerInvoice } else { dice().of(&[Period::Hours(6), calendar]) },
+            period: if name == ONCE { Period::OncePerInvoice } else { period },
             lots: dice().of(&[5, 8, 12]),
             when_full: dice().of(&choices),
             unless_approved: name != ONCE && dice().percent(20),

@@ -46,7 +46,7 @@ use page::list;
 use people::{MANAGER, REQUESTER};
 use policy::{PROCESS, Policy, SIDE_WORK};
 
-const CARELESS_MOVES: u64 = 130;
+const CARELESS_MOVES: u64 = 280;
 /// Few runs are open at once, so that each gets far.
 const OPEN_CASES_MAX: usize = 4;
 /// For the last runs, in all.
@@ -120,7 +120,7 @@ impl Swarm {
 
     async fn play_carelessly(&mut self) {
         let upgrade_at = dice().between(CARELESS_MOVES / 8, CARELESS_MOVES * 2 / 3);
-        let backup_at = dice().between(CARELESS_MOVES / 8, CARELESS_MOVES * 2 / 3);
+        let backup_at = dice().between(CARELESS_MOVES / 3, CARELESS_MOVES * 5 / 6);
         let restore_at = backup_at + dice().between(8, 25);
         for number in 0..CARELESS_MOVES {
             if number == upgrade_at {
@@ -128,10 +128,14 @@ impl Swarm {
             }
             if self.bank.has(Feature::Restore) && number == backup_at {
                 self.take_backup().await;
-                self.hurry_new_case().await;
+                let moves = dice().of(&[0, 2, 4, 8, 12, 12]);
+                self.hurry_new_case(dice().of(&[Mood::Careless, Mood::Willing]), moves).await;
             }
-            if number == restore_at {
+            if self.bank.has(Feature::Restore) && number == restore_at {
                 self.restore().await;
+                // A limit says that it may lack calls only while it has room.
+                self.raise_limits().await;
+                self.hurry_new_case(Mood::Willing, 10).await;
             }
             self.make_any_move().await;
         }
@@ -143,7 +147,7 @@ impl Swarm {
         match (dice().between(1, 100), dice().any(&open).zip(any_case)) {
             (_, None) => self.add_case(),
             (1..=15, _) if open.len() < OPEN_CASES_MAX => self.add_case(),
-            (16..=22, _) => self.let_time_pass().await,
+            (16..=20, _) => self.let_time_pass().await,
             (23..=25, _) if self.bank.has(Feature::Deputies) => self.change_deputy().await,
             (26..=27, Some((case, _))) if self.bank.has(Feature::Cancellation) => self.cancel(case).await,
             (28..=33, Some((_, case))) if self.bank.has(Feature::Erasure) => self.erase(case).await,
@@ -160,19 +164,19 @@ impl Swarm {
                 let earlier_denial = self.last_wrong_denial();
                 self.advance(case).await;
                 let has_denied_payment = self.last_wrong_denial() > earlier_denial;
-                if has_denied_payment && self.bank.has(Feature::Cancellation) && dice().percent(70) {
+                if has_denied_payment && self.bank.has(Feature::Cancellation) && dice().percent(85) {
                     self.cancel_and_correct_denial(case).await;
                 }
             }
         }
     }
 
-    /// Few runs get from their start to a payment in the time that a restore loses.
-    async fn hurry_new_case(&mut self) {
+    /// Few runs get from their start to a payment in the time that a restore loses, or in the hour after it.
+    async fn hurry_new_case(&mut self, mood: Mood, moves: usize) {
         self.add_case();
         let case = self.bank.cases.len() - 1;
-        self.mood = dice().of(&[Mood::Careless, Mood::Willing]);
-        for _ in 0..dice().of(&[0, 2, 4, 8, 12, 12]) {
+        self.mood = mood;
+        for _ in 0..moves {
             self.advance(case).await;
         }
         self.mood = Mood::Careless;
@@ -200,8 +204,8 @@ impl Swarm {
     fn new_invoice(&mut self) -> Order {
         self.last_invoice += 1;
         let known = dice().of(self.bank.policy.currencies);
-        let currency = if self.happens(6) { dice().of(&CURRENCIES) } else { dice().of(&[EUR, known]) };
-        Order { follows: dice().percent(15), ..Order::new(self.last_invoice, currency) }
+        let currency = if self.happens(22) { dice().of(&CURRENCIES) } else { dice().of(&[EUR, known]) };
+        Order { follows: dice().percent(50), ..Order::new(self.last_invoice, currency) }
     }
 
     /// Lets a person or an agent make the next move of a run. Returns false if nobody can.

@@ -28,6 +28,7 @@ use crate::clients::owner::remember_source;
 use crate::dice::dice;
 use crate::invariants::{backup, budgets, liveness};
 use crate::ports::store::{self, URL};
+use crate::rare::{self, RareState};
 use crate::report;
 use crate::succession::cluster::Backup;
 use crate::succession::operator;
@@ -74,7 +75,15 @@ impl Swarm {
         if (new.name, new.period, new.unless_approved) == (old.name, old.period, old.unless_approved) {
             new.since = old.since;
         }
-        policy.limits.push(dice().of(&[old.renamed(), old.shortened(), None]).unwrap_or(new));
+        policy.limits.push(dice().of(&[old.renamed(), old.shortened(), None, None]).unwrap_or(new));
+    }
+
+    /// Each sum gets room for about two large invoices.
+    pub async fn raise_limits(&mut self) {
+        for limit in &mut self.bank.policy.limits {
+            limit.lots += 12;
+        }
+        self.bind().await;
     }
 
     /// Afterwards, each sum has room. People can allow a repeated invoice, and an amount that a limit cannot judge.
@@ -128,9 +137,9 @@ impl Swarm {
         self.is_manager_away = !self.is_manager_away;
         let deputy = self.is_manager_away.then(|| dice().of(&[REQUESTER, REQUESTER, "director-5"]));
         report::note(format_args!("the manager has the deputy {deputy:?}"));
-        // After a sign-in, the server also knows the deputy's identity id, and hands the work over with both names.
-        if let Some(deputy) = deputy.filter(|_| dice().percent(50)) {
-            operate(deputy, |node, caller, _| async move { Ok(node.api.name_person(&caller, None).await?) }).await;
+        // After a sign-in, the server knows that an address and an identity id are one person. That changes the command.
+        for person in deputy.into_iter().chain([MANAGER]).filter(|_| dice().percent(50)) {
+            operate(person, |node, caller, _| async move { Ok(node.api.name_person(&caller, None).await?) }).await;
         }
         operate(MANAGER, move |node, caller, id| async move {
             let human = Human::new(&caller)?;
@@ -186,6 +195,7 @@ impl Swarm {
         let Entry { case, run, order, kind: EntryKind::Call(call), .. } = self.bank.entries[index].clone() else {
             return;
         };
+        let has_ended = super::read_run(run).await.is_some_and(|view| !view["run"]["ended"].is_null());
         let settled = operate("director-3", move |node, caller, id| async move {
             let owner: Owner = node.operations.allow(&caller).await?;
             let (step, note) = (PAY.to_owned(), format!("id: {}", super::transfer_id(index)));
@@ -195,6 +205,9 @@ impl Swarm {
         if settled.await.is_some() {
             report::note(format_args!("an owner says that call {call} of {run} has happened after all"));
             self.settle(case, "director-3", call, &order, CallAnswer::Happened);
+            if has_ended {
+                rare::reach(RareState::CorrectedAfterEnd);
+            }
         }
     }
 
@@ -240,7 +253,7 @@ impl Swarm {
 
     /// The cluster is lost. Its backup ends at the restore point, or the operator chooses that time.
     pub async fn restore(&mut self) {
-        let Some(point) = self.restore_point.take() else { return };
+        let point = self.restore_point.take().expect("a backup");
         let ends_there = dice().percent(55);
         if !ends_there {
             backup::wait_for_copy().await;

@@ -168,15 +168,17 @@ impl Swarm {
         let run = &self.bank.cases[case].run;
         let findings = page.findings().iter().filter(|finding| finding["seen"].is_string());
         // Some clients do not show findings.
-        add(6, true, Button::Approve(findings.cloned().collect()));
-        add(6, true, Button::Approve(Vec::new()));
+        add(10, true, Button::Approve(findings.cloned().collect()));
+        add(2, true, Button::Approve(Vec::new()));
         let is_review = [REVIEW, RECHECK].contains(&page.step());
         add(if is_review { 40 } else { 1 }, may(Feature::Rework) && page.step() != FUNDING, Button::Reject);
         if let Some(action) = dice().any(&Vec::from_iter(&page.actions())) {
-            add(3, may(Feature::Skips), Button::LeaveOut(action.number));
+            // Few pages follow an approval that an amendment can void.
+            let weight = if page.goes_back() { 3 } else { 1 };
+            add(3 * weight, may(Feature::Skips), Button::LeaveOut(action.number));
             let (pointer, corrected) = any_correction(&action.order);
             let may_correct = may(Feature::Corrections) && run.corrections < CORRECTIONS_MAX;
-            add(6, may_correct, Button::Correct { action: action.number, pointer, corrected });
+            add(6 * weight, may_correct, Button::Correct { action: action.number, pointer, corrected });
         }
         // A return cannot bring a missing result, or settle a call.
         let is_about_call = page.asks("unknown_call") || page.asks("failed_call");
@@ -197,7 +199,8 @@ impl Swarm {
             let is_open = call.unsettled || (is_named && call.outcome == "failed" && !call.freed);
             for answer in call.answers.iter().filter(|it| is_open && !call.refused.contains_key(it)) {
                 let is_enabled = *answer != CallAnswer::Skip || may(Feature::Skips);
-                add(3, is_enabled, Button::Settle { call: call.call, order: order.clone(), answer: *answer });
+                let count = if *answer == CallAnswer::NotHappened { 9 } else { 3 };
+                add(count, is_enabled, Button::Settle { call: call.call, order: order.clone(), answer: *answer });
             }
         }
         if buttons.is_empty() && progress::has_nothing_left(&self.bank, case, page) && page.offers("failed") {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::calendar::{HOUR_MS, Weekend};
 use super::features::{Feature, Features};
 use super::limit::{self, Limit, by_currency};
-use super::order::{CURRENCIES, Currency, EUR, ISK, LOT, Order};
+use super::order::{Currency, EUR, ISK, JPY, KWD, LOT, Order};
 use super::people::REQUESTER;
 use crate::clients::payments::owner::with_people;
 use crate::clients::processes::ROLE;
@@ -90,7 +90,7 @@ impl Policy {
                 LOWER_TIER
             }),
             is_fully_protected: features.has(Feature::Protected) && dice().percent(70),
-            currencies: dice().of(&[&CURRENCIES[..1], &CURRENCIES[..1], &CURRENCIES[..3], &CURRENCIES[..]]),
+            currencies: dice().of(&[&[EUR][..], &[EUR], &[EUR, JPY, KWD], &[EUR, JPY, ISK]]),
             limits: names.into_iter().map(|name| Limit::generate(name, weekend)).collect(),
         }
     }
