@@ -1,6 +1,6 @@
 // People in many groups sign in through the proxy, publish for a group with a space in its name, and upload 10 MiB.
 //
-//   node people.test.mjs CHROMIUM SITE_JSON
+//   node groups.test.mjs CHROMIUM SITE_JSON
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
