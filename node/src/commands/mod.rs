@@ -127,7 +127,8 @@ fn parse_command() -> Command {
     if std::env::args_os().nth(1).is_some_and(|name| name == drill::DrillChild::NAME) {
         return Command::DrillChild(drill::DrillChild::parse_from(std::env::args_os().skip(1)));
     }
-    let mut root = help::with_groups(Cli::command());
+    // The path in `$QUORATE` does not end with the program's name.
+    let mut root = help::with_groups(Cli::command()).bin_name("quorate");
     let parsed = Cli::from_arg_matches_mut(&mut root.get_matches_mut());
     parsed.unwrap_or_else(|error| error.format(&mut root).exit()).command
 }

@@ -7,9 +7,11 @@ mod messages;
 
 use std::ffi::OsString;
 use std::io;
+use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::path::{Path, PathBuf};
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
+use rustix::fs::{Mode, OFlags};
 use serde::Serialize;
 
 pub use self::actions::{ActionsArgs, actions};
@@ -28,6 +30,8 @@ pub struct Script {
     program: PathBuf,
     arguments: Vec<OsString>,
     max_result: u64,
+    /// The file from which this worker was started.
+    quorate: OwnedFd,
 }
 
 #[derive(Serialize)]
@@ -41,7 +45,14 @@ struct Input<'a> {
 impl Script {
     pub fn new(command: &[OsString], max_result: u64) -> anyhow::Result<Option<Self>> {
         let Some((program, arguments)) = command.split_first() else { return Ok(None) };
-        Ok(Some(Self { program: child::find_program(program)?, arguments: arguments.to_vec(), max_result }))
+        let quorate = rustix::fs::open("/proc/self/exe", OFlags::PATH | OFlags::CLOEXEC, Mode::empty())
+            .context("cannot open /proc/self/exe; the worker needs a mounted /proc")?;
+        Ok(Some(Self { program: child::find_program(program)?, arguments: arguments.to_vec(), max_result, quorate }))
+    }
+
+    /// This path also works after an upgrade has replaced the file. `/proc/PID/exe` would be the emulator under QEMU.
+    fn quorate_path(&self) -> String {
+        format!("/proc/{}/fd/{}", std::process::id(), self.quorate.as_raw_fd())
     }
 
     pub async fn execute(
@@ -93,8 +104,7 @@ impl Script {
         let mut command = child::command(&self.program, None);
         command.args(&self.arguments).env("QUORATE_FILES", &task.folder);
         command.env("QUORATE_INPUT_FILES", input_folder).env("QUORATE_RESULT", result_file);
-        // This path also works after an upgrade has replaced the file.
-        command.env("QUORATE", format!("/proc/{}/exe", std::process::id())).env(messages::VARIABLE, socket);
+        command.env("QUORATE", self.quorate_path()).env(messages::VARIABLE, socket);
         let mut input = serde_json::to_vec(&Input { task, files })?;
         // Raw parts can have line breaks, but only between their tokens.
         input.iter_mut().filter(|byte| matches!(byte, b'\n' | b'\r')).for_each(|byte| *byte = b' ');

@@ -1,6 +1,7 @@
 use serde_json::{Value, json};
+use tempfile::TempDir;
 
-use crate::fixture::{DONE, Fixture, LONG_LEASE_S, assert_contains, download};
+use crate::fixture::{DONE, Fixture, LONG_LEASE_S, assert_contains, binary, download};
 
 #[tokio::test]
 async fn a_script_corrects_its_result_and_gets_a_new_key_only_for_rework() {
@@ -122,4 +123,18 @@ async fn the_note_of_a_time_out_has_the_last_state_of_a_progress_bar() {
     for run in runs {
         assert_contains(&fixture.escalated(&run).await, "Last progress: 90%");
     }
+}
+
+#[tokio::test]
+async fn a_script_calls_the_program_of_its_worker_after_an_upgrade_has_replaced_the_file() {
+    let mut fixture = Fixture::new(1, LONG_LEASE_S).await;
+    let installed = TempDir::new_in(binary().parent().unwrap()).unwrap();
+    fixture.worker_binary = installed.path().join("quorate");
+    std::fs::hard_link(binary(), &fixture.worker_binary).unwrap();
+    let file = fixture.worker_binary.display();
+    fixture.script(&format!(r#"rm '{file}'; touch '{file}'; "$QUORATE" call --help >help; {DONE}"#));
+    let run = fixture.start("job", "").await;
+    fixture.once("-- ./script").await.unwrap();
+    fixture.accepted(&run).await;
+    assert_contains(&fixture.read("help"), "Usage: quorate call ");
 }
