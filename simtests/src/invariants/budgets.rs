@@ -78,9 +78,7 @@ pub fn check_stop(bank: &Bank, case: usize, order: &Order, limit: &Limit) {
     }
     let total = most_used(bank, limit, order) + limit.taken_by(order, order);
     require!(total > limit.at_most(), "{limit:?} stops {order:?} of {:?}, although the sum is only {total}", run.id);
-    let may_have_grown = bank.entries.iter().any(|it| awaits_retry(bank, it) && limit.taken_by(&it.order, order) > 0);
     let is_promised = run.proposals == 1
-        && !may_have_grown
         && limit.when_full != WhenFull::Wait
         && run
             .waivers

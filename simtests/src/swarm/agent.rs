@@ -167,7 +167,10 @@ impl Swarm {
 
     async fn pay(&mut self, case: usize, claim: &Claim) {
         for action in list(&claim.view["extensions"]["tools"]["actions"]["make"]) {
-            let Some(answer) = self.begin(case, claim, &action["action"]).await else { return };
+            let Some(answer) = self.begin(case, claim, &action["action"]).await else {
+                self.bank.note_stop(case);
+                return;
+            };
             let number = answer["call"].as_u64().and_then(|number| number.try_into().ok()).expect("a call");
             if !self.bring_to_bank(case, claim, number, &Order::read(&answer["arguments"])).await {
                 return;

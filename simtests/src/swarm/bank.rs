@@ -13,6 +13,8 @@ pub struct Bank {
     pub policy: Policy,
     /// Counts the changes of the limits.
     pub policy_changes: usize,
+    /// Counts the attempts at a retry that have got no call. They still take room in the limits that have not stopped them.
+    stopped_retries: usize,
     pub cases: Vec<Case>,
     /// In the order of their times.
     pub entries: Vec<Entry>,
@@ -69,6 +71,14 @@ pub struct Consent {
     pub is_renewal: bool,
 }
 
+/// While it stays the same, no counter grows.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct State {
+    policy_changes: usize,
+    entries: usize,
+    stopped_retries: usize,
+}
+
 /// One person's permission for an order to go past a limit.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Waiver {
@@ -76,7 +86,7 @@ pub struct Waiver {
     pub limit: &'static str,
     pub by: &'static str,
     /// The [state](Bank::state) for which her page has promised that nobody is asked again.
-    pub promised_for: Option<(usize, usize)>,
+    pub promised_for: Option<State>,
 }
 
 /// Something that has happened to an order.
@@ -153,6 +163,7 @@ impl Bank {
         Self {
             policy,
             policy_changes: 0,
+            stopped_retries: 0,
             cases: Vec::new(),
             entries: Vec::new(),
             features: BTreeMap::new(),
@@ -166,9 +177,18 @@ impl Bank {
         self.policy.features.has(feature)
     }
 
-    /// While it stays the same, only the attempt at a retry can add to a counter.
-    pub fn state(&self) -> (usize, usize) {
-        (self.policy_changes, self.entries.len())
+    pub fn state(&self) -> State {
+        State {
+            policy_changes: self.policy_changes,
+            entries: self.entries.len(),
+            stopped_retries: self.stopped_retries,
+        }
+    }
+
+    /// An agent has tried to begin an action of this case, and has got no call.
+    pub fn note_stop(&mut self, case: usize) {
+        let is_retry = self.entries_of(case).any(|entry| entry.is_denied);
+        self.stopped_retries += usize::from(is_retry);
     }
 
     pub fn entries_of(&self, case: usize) -> impl Iterator<Item = &Entry> {
