@@ -17,6 +17,17 @@ pub struct History {
     pub replaced: BTreeSet<String>,
     /// The clusters whose takeover an operator has undone.
     pub undone: BTreeSet<String>,
+    /// Since feature level 7. A restored cluster can find that of an ancestor here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_refusal: Option<RefusedRelease>,
+}
+
+/// What an operator has learned from a refused release.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RefusedRelease {
+    pub cluster: String,
+    /// The stores that the next release may waive.
+    pub failed: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,6 +62,8 @@ pub enum StoreChange {
     UndoTakeover {
         cluster: String,
     },
+    /// Since feature level 7.
+    RefuseRelease(RefusedRelease),
 }
 
 /// Returns the canonical spelling of a store's URL.
@@ -70,6 +83,7 @@ impl History {
                 self.replaced.insert(cluster.clone());
                 self.undone.insert(cluster);
             }
+            StoreChange::RefuseRelease(refusal) => self.last_refusal = Some(refusal),
         }
     }
 

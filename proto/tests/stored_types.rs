@@ -32,7 +32,7 @@ const SOURCES: [&str; 13] = [
 ];
 /// Their fields have names. All releases ignore unknown fields and accept missing optional ones. The first is stored as JSON, the next two
 /// are answers of an issuer, the fourth is part of a view, and the others are stored in a `Named`.
-const JSON_TYPES: [&str; 28] = [
+const JSON_TYPES: [&str; 29] = [
     "NodeProgress(",
     "GroupProgress(",
     "Answer(",
@@ -43,6 +43,7 @@ const JSON_TYPES: [&str; 28] = [
     "DefinitionDoubt ",
     "GivenAnswer(",
     "Granted(",
+    "History(",
     "LateUse(",
     "LimitUnit ",
     "Question ",

@@ -35,7 +35,7 @@ pub fn audit_note(before: &History, change: &StoreChange) -> Option<AuditNote> {
         StoreChange::Use { url, .. } if before.is_waived(&url) => ("store_resumed", vec![url]),
         StoreChange::Move { url } => ("store_moved", vec![url]),
         StoreChange::UndoTakeover { cluster } => ("takeover_undone", vec![cluster]),
-        StoreChange::Use { .. } | StoreChange::Replace { .. } => return None,
+        StoreChange::Use { .. } | StoreChange::Replace { .. } | StoreChange::RefuseRelease(_) => return None,
     };
     Some(AuditNote { what: what.to_owned(), run: None, details })
 }

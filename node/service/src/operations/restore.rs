@@ -128,7 +128,11 @@ impl Operations {
         let is_held = held::is_held(&catalog)?;
         drop(catalog);
         if let Some((stores, takeover)) = self.stores.as_ref().zip(takeover).filter(|_| is_held) {
-            self.record_takeover(caller, stores.take_over(&takeover).await?).await?;
+            let changes = stores.take_over(&takeover).await;
+            if changes.is_err() && self.api.has_level(FeatureLevels::EFFECTS).await? {
+                self.record_takeover(caller, vec![stores.refusal()]).await?;
+            }
+            self.record_takeover(caller, changes?).await?;
         }
         Ok(is_held)
     }

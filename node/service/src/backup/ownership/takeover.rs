@@ -12,7 +12,7 @@ use anyhow::{anyhow, bail};
 use futures_util::future::{join, join_all, try_join};
 use quorate_env::object_storage::error_text;
 use quorate_env::other_cluster::ProbeResult;
-use quorate_proto::stores::{History, KnownStore, StoreChange, store_key};
+use quorate_proto::stores::{History, KnownStore, RefusedRelease, StoreChange, store_key};
 use quorate_proto::{Code, Refusal};
 use quorate_statemachine::catalog::held::SourceRow;
 use tokio::time::{sleep, timeout};
@@ -116,6 +116,14 @@ impl Stores {
         let mut changes = vec![StoreChange::Replace { clusters: history.replaced.clone() }];
         changes.extend(attempts.iter().flat_map(|attempt| attempt.changes(&history)));
         Ok(changes)
+    }
+
+    /// After a refused takeover: what the history must have before the operator reads the refusal.
+    pub fn refusal(&self) -> StoreChange {
+        let findings = self.findings();
+        let failed = findings.failed_in_release.iter().filter(|(_, release)| **release == findings.releases);
+        let failed = failed.map(|(url, _)| url.clone()).collect();
+        StoreChange::RefuseRelease(RefusedRelease { cluster: self.cluster.clone(), failed })
     }
 
     /// Reads all stores of the history, including those that a chain names, which it adds to the history.
@@ -261,12 +269,15 @@ impl<'a> StoreTakeover<'a> {
         self.chain.first.as_ref().filter(|first| replaced.contains(&first.cluster))
     }
 
-    /// An operator who gives up the old cluster's writes has not given up a store that fails just now. So the store must have been
-    /// gone since the start, or have stopped the previous release. Otherwise it stops this one.
+    /// An operator who gives up the old cluster's writes has not given up a store that fails just now. So the store must have stopped
+    /// the previous release, at any node. If the history knows of none, it is enough that the store has been gone since the start.
     fn may_waive(&self) -> bool {
         let mut findings = self.stores.findings();
         let release = findings.releases;
         let last_failure = findings.failed_in_release.insert(self.url.clone(), release);
+        if let Some(refusal) = findings.history.last_refusal.as_ref().filter(|it| it.cluster == self.cluster()) {
+            return self.accepts_data_loss() && refusal.failed.contains(&self.url);
+        }
         let has_stopped_release = last_failure.is_some_and(|last| last + 1 >= release);
         let is_gone = !self.has_answered && !findings.of(&self.url).has_answered;
         self.accepts_data_loss() && (has_stopped_release || is_gone)

@@ -167,6 +167,26 @@ async fn giving_up_later_writes_does_not_waive_a_store_that_fails_just_then() {
     new.release(TakeoverConsent::DataLoss).await.unwrap();
 }
 
+/// A restart leaves a node as ignorant as another one that gets the next command.
+#[tokio::test(start_paused = true)]
+async fn giving_up_later_writes_does_not_waive_a_store_that_has_failed_since_a_restart() {
+    for is_emptied in [false, true] {
+        let world = World::new();
+        drop(world.first().await);
+        let new = world.restore("b", NEW).await;
+        world.back_up(2).await;
+        assert_refused(new.release(TakeoverConsent::None).await, "To give up those writes");
+        if is_emptied {
+            world.delete(OLD, "").await;
+        } else {
+            new.set(OLD, Behaviour::Throttled);
+        }
+        let new = new.start().await;
+        assert_refused(new.release(TakeoverConsent::DataLoss).await, "be executed a second time");
+        new.start().await.release(TakeoverConsent::DataLoss).await.unwrap();
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_refused_release_names_each_store_that_the_next_one_would_waive() {
     let world = World::new();

@@ -187,7 +187,11 @@ impl TestCluster {
 
     async fn release(&self, consent: TakeoverConsent) -> Result<(), String> {
         let takeover = Takeover { source: self.source.clone(), consent };
-        for change in self.stores.take_over(&takeover).await.map_err(|refusal| refusal.message)? {
+        let changes = self.stores.take_over(&takeover).await;
+        if changes.is_err() {
+            self.change(self.stores.refusal()).await;
+        }
+        for change in changes.map_err(|refusal| refusal.message)? {
             self.change(change).await;
         }
         Ok(())
