@@ -157,6 +157,30 @@ async fn the_release_compares_with_the_backup_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restart_does_not_turn_the_consent_to_lost_writes_into_a_waiver() {
+    let mut cluster = Cluster::old_and_new();
+    cluster.set(NEW, "backup.url", &json!(format!("file://{}/second", cluster.folder.0.display())));
+    cluster.start_first(1).await;
+    cluster.back_up_now(OLD);
+    let source = cluster.admin(OLD, "GET", "/backup", "").await["url"].as_str().unwrap().to_owned();
+    cluster.command(&["restore", "--from", &source], NEW).unwrap();
+    cluster.start_run(OLD, "after the restore").await;
+    cluster.back_up_now(OLD);
+    cluster.kill(OLD);
+    cluster.start_and_wait(NEW).await;
+    let error = cluster.operate(NEW, "cluster release --yes").unwrap_err();
+    assert!(error.contains("To give up those writes"), "{error}");
+
+    cluster.kill(NEW);
+    cluster.unmount(OLD);
+    cluster.start(NEW);
+    cluster.wait_for_readiness(NEW, &[&source]).await;
+    let error = cluster.operate(NEW, "cluster release --yes --accept-data-loss").unwrap_err();
+    assert!(error.contains(&source) && error.contains("executed a second time"), "{error}");
+    cluster.operate(NEW, "cluster release --yes --accept-data-loss").unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn staging_with_its_own_backup_stays_held_and_has_its_own_key() {
     let mut cluster = Cluster::old_and_new();
     cluster.set(NEW, "backup.url", &json!(format!("file://{}/staging", cluster.folder.0.display())));
