@@ -10,7 +10,7 @@ permissions:
   contents: read
 
 env:
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
 
 jobs:
   advisories:
@@ -19,6 +19,9 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: micromamba create --yes --prefix "$RUNNER_TEMP/tools" --override-channels --channel conda-forge "$(grep ^cargo-deny= scripts/checks/tools.txt)"
       - run: '"$RUNNER_TEMP/tools/bin/cargo-deny" --locked --workspace check advisories'
@@ -50,6 +53,9 @@ jobs:
           # The upgrade builds the last release from the history.
           fetch-depth: 0
       - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - if: matrix.part == 'platforms'
         run: rustup target add aarch64-unknown-linux-gnu

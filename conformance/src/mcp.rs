@@ -2,13 +2,14 @@
 
 use std::collections::HashMap;
 use std::io::{BufRead, BufReader, Read};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
+use ureq::tls::TlsConfig;
 
 use crate::json::to_text;
 
@@ -80,13 +81,21 @@ struct Content {
     text: Option<String>,
 }
 
+/// An HTTP client for which each status is an answer.
+pub(crate) fn http() -> ureq::Agent {
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange, but aws-lc takes minutes to build")]
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    ureq::Agent::config_builder()
+        .tls_config(TlsConfig::builder().unversioned_rustls_crypto_provider(provider).build())
+        .http_status_as_error(false)
+        .user_agent(concat!("agentprocess-conformance/", env!("CARGO_PKG_VERSION")))
+        .build()
+        .into()
+}
+
 impl Client {
     pub fn new(urls: Vec<String>) -> Self {
-        let config = ureq::Agent::config_builder()
-            .http_status_as_error(false)
-            .user_agent(concat!("agentprocess-conformance/", env!("CARGO_PKG_VERSION")))
-            .build();
-        Self { http: config.into(), urls, calls: AtomicUsize::new(0), sessions: Mutex::default() }
+        Self { http: http(), urls, calls: AtomicUsize::new(0), sessions: Mutex::default() }
     }
 
     /// Returns the JSON text of the tool's result, or why there is none.

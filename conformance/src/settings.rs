@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use serde::Deserialize;
 
-use crate::mcp::shorten;
+use crate::mcp::{http, shorten};
 
 /// Access tokens of the identities that the checks use.
 #[derive(Clone, Debug, Deserialize)]
@@ -122,11 +122,11 @@ fn execute(mut command: Command, timeout: Duration) -> std::io::Result<Result<St
 }
 
 fn post(url: &str, token: &str, input: HookInput, timeout: Duration) -> Result<String, String> {
-    let request = ureq::post(url)
+    let request = http()
+        .post(url)
         .header("authorization", format!("Bearer {token}"))
         .header("content-type", input.content_type)
         .config()
-        .http_status_as_error(false)
         .timeout_global(Some(timeout))
         .build();
     let mut response = request.send(input.body).map_err(|error| format!("{url}: {error}"))?;

@@ -5,10 +5,7 @@ pub fn seconds(text: &str) -> Option<f64> {
     let (date, time) = text.split_once(['T', 't'])?;
     let mut date = date.splitn(3, '-').map(str::parse::<i64>);
     let (year, month, day) = (date.next()?.ok()?, date.next()?.ok()?, date.next()?.ok()?);
-    let (clock, offset) = match time.rfind(['Z', 'z', '+', '-']) {
-        Some(at) => time.split_at(at),
-        None => return None,
-    };
+    let (clock, offset) = time.split_at(time.rfind(['Z', 'z', '+', '-'])?);
     let mut parts = clock.splitn(3, ':').map(str::parse::<f64>);
     let (hour, minute, second) = (parts.next()?.ok()?, parts.next()?.ok()?, parts.next()?.ok()?);
     let shift = match offset.split_at(1) {

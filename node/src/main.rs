@@ -5,6 +5,5 @@ mod allocator;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    allocator::configure();
     quorate::commands::main()
 }

@@ -2,6 +2,9 @@
 //!
 //! serde handles a `Vec<u8>` byte by byte. Give a large one `#[serde(with = "serde_bytes")]`, which copies the same bytes at once.
 
+use std::convert::Infallible;
+
+use postcard::DeserializerError;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -40,15 +43,17 @@ struct Buffer(Vec<u8>);
 
 impl postcard::ser_flavors::Flavor for Buffer {
     type Output = Vec<u8>;
+    type PushError = Infallible;
+    type FinalizeError = Infallible;
 
     #[inline]
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), Infallible> {
         self.0.push(byte);
         Ok(())
     }
 
     #[inline]
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+    fn try_extend(&mut self, bytes: &[u8]) -> Result<(), Infallible> {
         if bytes.len() > self.0.spare_capacity_mut().len() {
             self.0.reserve(bytes.len().saturating_add(INITIAL_CAPACITY));
         }
@@ -56,7 +61,7 @@ impl postcard::ser_flavors::Flavor for Buffer {
         Ok(())
     }
 
-    fn finalize(self) -> postcard::Result<Vec<u8>> {
+    fn finalize(self) -> Result<Vec<u8>, Infallible> {
         Ok(self.0)
     }
 }
@@ -67,8 +72,7 @@ impl postcard::ser_flavors::Flavor for Buffer {
 /// Never, as [`encode`].
 pub fn encoded_len<T: Serialize>(value: &T) -> usize {
     #[expect(clippy::expect_used, reason = "counting the bytes of an owned value of ours cannot fail")]
-    let bytes =
-        postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default()).expect("our types serialize");
+    let bytes = postcard::serialized_size(value).expect("our types serialize");
     bytes.saturating_add(1)
 }
 
@@ -97,9 +101,10 @@ pub fn decode_first<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError>
 /// Decodes a value, and returns the bytes after it.
 fn decode_start<T: DeserializeOwned>(format: u8, bytes: &[u8]) -> Result<(T, &[u8]), DecodeError> {
     match bytes.split_first() {
-        Some((first, rest)) if *first == format => {
-            postcard::take_from_bytes(rest).map_err(|e| DecodeError(e.to_string()))
-        }
+        Some((first, rest)) if *first == format => postcard::take_from_bytes(rest).map_err(|error| {
+            let is_short = matches!(error, DeserializerError::Decode(postcard::DecodeError::Pop(_)));
+            DecodeError(if is_short { "the bytes end too early".to_owned() } else { format!("invalid bytes: {error}") })
+        }),
         Some((other, _)) => Err(DecodeError(format!("this build cannot read format {other}"))),
         None => Err(DecodeError("no bytes".to_owned())),
     }

@@ -102,7 +102,7 @@ impl Caller {
     #[must_use]
     pub fn through(mut self, gateway: &str) -> Self {
         self.grant(Grant::Through(gateway));
-        let own = self.client.id.map(|id| id + " ").unwrap_or_default();
+        let own = self.client.id.map_or_default(|id| id + " ");
         self.client.id = Some(format!("{own}through:{gateway}"));
         self
     }

@@ -96,7 +96,7 @@ impl Reading {
 
     /// Why these values must not meet a plain number, although they are numbers.
     pub fn doubt(&self, pointer: &str, from_text: bool, calls: &[&Value]) -> Option<Doubt> {
-        let read = self.amount.as_ref().map(|amount| amount.each(calls)).unwrap_or_default();
+        let read = self.amount.as_ref().map_or_default(|amount| amount.each(calls));
         let mut doubts = read.iter().filter_map(|money| money.as_ref().err());
         if let Some(doubt) = doubts.find(|doubt| matches!(doubt, Doubt::Contradicted(_) | Doubt::TooManyFields)) {
             return Some(doubt.clone());

@@ -124,7 +124,7 @@ fn is_decoded(attributes: &[Attribute]) -> bool {
 
 fn describe_fields(fields: &Fields, attributes: &[Attribute]) -> String {
     let fields = fields.iter().map(|field| {
-        let name = field.ident.as_ref().map(|name| format!("{name}: ")).unwrap_or_default();
+        let name = field.ident.as_ref().map_or_default(|name| format!("{name}: "));
         format!("{}{name}{}", serde_attributes(&field.attrs), text(&field.ty))
     });
     format!("({}){}", fields.collect::<Vec<_>>().join(", "), serde_attributes(attributes))

@@ -103,7 +103,7 @@ impl World {
 
 /// The virtual time since the start.
 pub fn elapsed() -> Duration {
-    madsim::time::TimeHandle::try_current().map(|time| time.elapsed()).unwrap_or_default()
+    madsim::time::TimeHandle::try_current().map_or_default(|time| time.elapsed())
 }
 
 pub async fn sleep_ms(milliseconds: u64) {

@@ -28,6 +28,7 @@ pub fn http(ca_file: Option<&Path>) -> anyhow::Result<Client> {
 
 pub fn http_with(ca_file: Option<&Path>, configure: fn(ClientBuilder) -> ClientBuilder) -> anyhow::Result<Client> {
     // Fails if a provider is installed already.
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange, but aws-lc takes minutes to build")]
     drop(rustls::crypto::ring::default_provider().install_default());
     let read = |file: &Path| certificates(file).with_context(|| format!("cannot use --ca-file {}", file.display()));
     let trusted = ca_file.map(read).transpose()?.unwrap_or_default();
@@ -121,7 +122,7 @@ pub fn retry_after(error: &anyhow::Error) -> Option<Duration> {
 /// The innermost cause of a failed HTTP request, since the outer ones only name Rust types.
 pub fn explain(error: &anyhow::Error) -> String {
     match http_error(error) {
-        Some(HttpError::Client(cause)) => anyhow::Chain::new(cause).last().map(ToString::to_string).unwrap_or_default(),
+        Some(HttpError::Client(cause)) => anyhow::Chain::new(cause).last().map_or_default(ToString::to_string),
         Some(HttpError::Auth(AuthError::AuthorizationFailed(reason))) => reason.clone(),
         Some(HttpError::AuthRequired(cause)) => format!("the token is refused ({})", cause.www_authenticate_header),
         Some(HttpError::UnexpectedServerResponse(text)) if text.starts_with("HTTP 404") => {

@@ -7,10 +7,12 @@ mod rejection;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::{Certificate, Client, ClientBuilder, Proxy};
+use rustls::crypto::CryptoProvider;
 
 pub(crate) use guard::FIX as PRIVATE_ADDRESS_FIX;
 pub use guard::{ServiceClient, names_private_address, public_client};
@@ -85,7 +87,13 @@ fn builder(timeout: Duration) -> ClientBuilder {
 /// Makes ring the TLS provider of this process. Only the first call has an effect.
 pub fn install_tls() {
     // Fails if a provider is installed already.
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(Arc::unwrap_or_clone(tls_provider()).install_default());
+}
+
+/// The algorithms of all TLS connections.
+#[expect(deprecated, reason = "ring has no post-quantum key exchange, but aws-lc takes minutes to build")]
+pub fn tls_provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
 }
 
 /// Whether the request failed because no trusted CA has signed the server's certificate.

@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use crate::http_client::install_tls;
+use crate::http_client::tls_provider;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The first byte that a TLS client sends.
@@ -45,7 +45,6 @@ pub struct ListenerTls {
 impl ListenerTls {
     /// The error names the file and the repair.
     pub fn read(files: &ListenerTlsFiles) -> Result<Self, String> {
-        install_tls();
         let error = |file: &Path, reason: &str| format!("{}: {reason}", file.display());
         let read = |file: &Path| std::fs::read(file).map_err(|e| error(file, &e.to_string()));
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&read(&files.certificate)?).collect();
@@ -55,7 +54,9 @@ impl ListenerTls {
         };
         let key = PrivateKeyDer::from_pem_slice(&read(&files.key)?)
             .map_err(|_| error(&files.key, "no private key found; use a file in PEM format, without a password"))?;
-        let mut config = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).map_err(|e| {
+        let builder = ServerConfig::builder_with_provider(tls_provider()).with_safe_default_protocol_versions();
+        let builder = builder.map_err(|e| e.to_string())?;
+        let mut config = builder.with_no_client_auth().with_single_cert(chain, key).map_err(|e| {
             if let Error::InconsistentKeys(_) = e {
                 error(&files.key, &format!("not the key of the first certificate in {}", files.certificate.display()))
             } else if let Error::InvalidCertificate(_) = e {

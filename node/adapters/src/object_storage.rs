@@ -141,8 +141,6 @@ fn path(file: FileId) -> Path {
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
 
-    use object_store::ObjectStoreExt as _;
-
     use super::*;
     use quorate_testing::Folder;
 

@@ -62,7 +62,7 @@ fn frequent_names(arguments: &[Object]) -> Vec<&str> {
 
 fn first_cells(calls: &CallPage, call: &ListedCall) -> [String; FIRST_COLUMNS.len()] {
     let text = |text: &Option<String>| csv_cell(text.as_deref().unwrap_or_default());
-    let number = |number: Option<u32>| number.map(|number| number.to_string()).unwrap_or_default();
+    let number = |number: Option<u32>| number.map_or_default(|number| number.to_string());
     [
         call.at.split(['.', 'Z']).next().unwrap_or_default().replace('T', " "),
         csv_cell(&call.tool),

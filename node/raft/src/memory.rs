@@ -34,7 +34,7 @@ impl MemoryGroups {
 
     /// A copy of a group's state.
     pub fn store(&self, group: GroupId) -> MemoryStore {
-        self.lock().stores.get(&group).map(|store| MemoryStore::clone(store)).unwrap_or_default()
+        self.lock().stores.get(&group).map_or_default(|store| MemoryStore::clone(store))
     }
 
     /// Replaces a group's state, for tests with prepared or damaged data.

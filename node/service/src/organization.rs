@@ -35,7 +35,7 @@ impl Organization {
     /// The offsets of its time zone from `now` on.
     pub fn days(&self, now: agentprocess::time::Timestamp) -> quorate_proto::figures::Days {
         let zone = self.time_zone.as_deref().and_then(|name| quorate_model::schedule::check_zone(name).ok());
-        zone.map(|zone| quorate_model::figures::days_in(&zone, now)).unwrap_or_default()
+        zone.map_or_default(|zone| quorate_model::figures::days_in(&zone, now))
     }
 }
 

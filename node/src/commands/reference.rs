@@ -79,7 +79,7 @@ fn row(argument: &Arg) -> String {
     let has_value = argument.get_action().takes_values();
     let value = argument.get_value_names().filter(|_| has_value).map(|names| names.join(" "));
     let name: Vec<_> = argument.get_long().map(|long| format!("--{long}")).into_iter().chain(value).collect();
-    let help = argument.get_long_help().or(argument.get_help()).map(ToString::to_string).unwrap_or_default();
+    let help = argument.get_long_help().or(argument.get_help()).map_or_default(ToString::to_string);
     let mut sentences: Vec<_> =
         help.split_terminator("\n\n").map(|text| text.trim_end_matches('.').replace('\n', " ")).collect();
     let values: Vec<_> = argument.get_possible_values().iter().map(|value| format!("`{}`", value.get_name())).collect();

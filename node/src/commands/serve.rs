@@ -185,7 +185,7 @@ async fn options(config: Config, cluster: Option<ClusterOptions>, live: Live<Liv
     settings.upload_bytes_max = config.upload_bytes_max;
     settings.url_ttl = seconds(config.file_url_ttl_s);
     settings.operators = config.operator_group;
-    settings.checks = config.evaluator.map(|config| config.settings()).unwrap_or_default();
+    settings.checks = config.evaluator.map_or_default(|config| config.settings());
     // A single node has no peers that could confirm a step of its clock, so it follows the system clock.
     let clock = match cluster {
         Some(_) => Clock::steady(system_time, config.watch.clock_skew_ms_max),

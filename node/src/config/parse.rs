@@ -75,8 +75,10 @@ pub(super) fn parse_yaml(text: &str) -> Result<Value, String> {
     if text.trim().is_empty() {
         return Ok(Value::Null);
     }
+    // In the core schema, `0X1F` is a text.
+    let options = serde_saphyr::options! { lowercase_radix_prefixes_only: true };
     // The library adds a hint for programmers, which does not help operators.
-    serde_saphyr::from_str(text)
+    serde_saphyr::from_str_with_options(text, options)
         .map_err(|e| e.to_string().replace(", set DuplicateKeyPolicy in Options if acceptable", ""))
 }
 

@@ -13,14 +13,16 @@ use super::*;
 
 /// Answers like the Kubernetes API, with the number of replicas in `folder/replicas`.
 async fn serve_kubernetes_api(cluster: &mut Cluster) -> tokio::task::JoinHandle<()> {
-    quorate::http::client::install_tls();
     let certified = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let account = |name: &str, text: &str| cluster.folder.file(&format!("account/{name}"), text);
     account("ca.crt", &certified.cert.pem());
     account("namespace", "demo");
     let dir = account("token", "the-token\n").parent().unwrap().to_owned();
     let key = PrivateKeyDer::try_from(certified.signing_key.serialize_der()).unwrap();
-    let config = ServerConfig::builder().with_no_client_auth();
+    let config = ServerConfig::builder_with_provider(quorate::http::client::tls_provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth();
     let config = config.with_single_cert(vec![certified.cert.der().clone()], key).unwrap();
     let (acceptor, listener) = (TlsAcceptor::from(Arc::new(config)), TcpListener::bind("127.0.0.1:0").await.unwrap());
     let port = listener.local_addr().unwrap().port().to_string();

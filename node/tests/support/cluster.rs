@@ -156,7 +156,7 @@ impl Cluster {
     /// The response to `/readyz`. Empty if the node does not respond.
     pub async fn readiness(&self, index: usize) -> String {
         let client = quorate_load::client::http(0).unwrap();
-        Readiness::get(&client, &self.admin_url(index)).await.map(|answer| answer.text).unwrap_or_default()
+        Readiness::get(&client, &self.admin_url(index)).await.map_or_default(|answer| answer.text)
     }
 
     /// Waits until the response to `/readyz` contains one of the texts, and returns the response.

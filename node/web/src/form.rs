@@ -183,7 +183,7 @@ pub(super) fn posted(declared: &Object, values: &Object, clock: &Clock) -> FormD
             }
             for (index, column) in declared.columns.iter().enumerate() {
                 let value = item.as_object().and_then(|item| item.get(&column.name));
-                let text = value.map(|value| input::text(&column.declared(), value, zone)).unwrap_or_default();
+                let text = value.map_or_default(|value| input::text(&column.declared(), value, zone));
                 posted.add(column_name(name, index), text);
             }
         }
@@ -288,7 +288,7 @@ fn issues_of(path: &str, issues: &[String]) -> Vec<String> {
     own.filter_map(|rest| {
         let (element, message) = rest.split_once(": ")?;
         let index = element.strip_prefix('[').and_then(|rest| rest.split(']').next()?.parse::<usize>().ok());
-        let place = index.map(|index| format!("Row {}: ", index.saturating_add(1))).unwrap_or_default();
+        let place = index.map_or_default(|index| format!("Row {}: ", index.saturating_add(1)));
         (element.is_empty() || index.is_some()).then(|| format!("{place}{}", explain(message)))
     })
     .collect()

@@ -58,7 +58,7 @@ async fn show(
     let caller = &visitor.caller;
     let catalog = web.catalog().await.map_err(|error| PageError::internal(&error.0))?;
     let known = person(&catalog, &caller.org, &caller.id).map_err(|error| PageError::internal(&error.0))?;
-    let choices = known.map(|known| known.choices).unwrap_or_default();
+    let choices = known.map_or_default(|known| known.choices);
     Ok(html(&Me {
         frame: visitor.frame("You", Section::None),
         name: web.names(&caller.org).await.of(&caller.id),

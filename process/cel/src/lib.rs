@@ -28,7 +28,7 @@ fn cel_syntax(expression: &str) -> Result<(), String> {
     // Errors about the parser's limits have no position.
     let message = match errors.iter().find(|error| error.pos.0 > 0) {
         Some(error) => format!("{} (at {}:{})", error.msg, error.pos.0, error.pos.1),
-        None => errors.first().map(|error| error.msg.clone()).unwrap_or_default(),
+        None => errors.first().map_or_default(|error| error.msg.clone()),
     };
     Err(message.replace(['\n', '\r'], " "))
 }

@@ -6,8 +6,8 @@ const BLOCK_BYTES: usize = 32;
 pub(super) fn plain_length(text: &[u8]) -> usize {
     let is_special = |byte: &u8| *byte < b' ' || *byte == b'"' || *byte == b'\\';
     // Without an early end, the compiler compares many bytes at once.
-    let has_special = |block: &[u8]| block.iter().fold(false, |found, byte| found | is_special(byte));
-    let blocks = text.chunks_exact(BLOCK_BYTES).take_while(|block| !has_special(block)).count();
+    let has_special = |block: &[u8; BLOCK_BYTES]| block.iter().fold(false, |found, byte| found | is_special(byte));
+    let blocks = text.as_chunks().0.iter().take_while(|block| !has_special(block)).count();
     let (start, rest) = (blocks * BLOCK_BYTES, text.iter().skip(blocks * BLOCK_BYTES));
     start + rest.take_while(|byte| !is_special(byte)).count()
 }

@@ -86,7 +86,7 @@ fn shorten(line: &mut String, size: usize, room: usize) {
 fn without_path(word: &str) -> Cow<'_, str> {
     let is_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.');
     let field_at = |start: usize| {
-        let path = Some(&word[start..]).filter(|_| !word[..start].ends_with(is_name))?;
+        let path = (!word[..start].ends_with(is_name)).then_some(&word[start..])?;
         if let Some(field) = path.strip_prefix("inputs.") {
             return Some(field);
         }

@@ -30,7 +30,7 @@ pub(super) fn warn_about_names(process: &Process, warnings: &mut Issues) {
             }
         }
         let mut texts: Vec<_> = step.text().map(|text| (step.kind_name().to_owned(), text)).into_iter().collect();
-        let routes = step.work().map(|work| work.next.routes()).unwrap_or_default().iter().enumerate();
+        let routes = step.work().map_or_default(|work| work.next.routes()).iter().enumerate();
         texts.extend(routes.filter_map(|(i, route)| Some((format!("next[{i}].when"), route.when.as_deref()?))));
         for (key, text) in texts {
             let words: BTreeSet<&str> = text.split(|c: char| !is_in_name(c) && !matches!(c, '.' | '/')).collect();
@@ -105,6 +105,6 @@ fn unknown_name(prefix: &str, name: &str, known: &Names<'_>) -> Option<String> {
     }
     let swapped = known.iter().copied().find(|other| is_swapped(name, other));
     let similar = swapped.or_else(|| most_similar(name, known.iter().copied()));
-    let hint = similar.map(|similar| format!("; did you mean {prefix}.{similar}?")).unwrap_or_default();
+    let hint = similar.map_or_default(|similar| format!("; did you mean {prefix}.{similar}?"));
     Some(format!("{prefix}.{name} does not exist{hint}"))
 }

@@ -36,7 +36,7 @@ pub(super) struct RunData<'a> {
 
 impl<'a> RunData<'a> {
     pub fn of(process: &Place<'a>) -> Self {
-        let steps = process.get("steps").map(|steps| steps.items()).unwrap_or_default();
+        let steps = process.get("steps").map_or_default(|steps| steps.items());
         let output = |step: &Place<'a>| (step.has("agent") || step.has("task")).then(|| keys(step, "output"));
         let outputs = steps.iter().filter_map(|step| Some((step.text("id")?, output(step)))).collect();
         Self { inputs: keys(process, "inputs"), outputs }
@@ -141,8 +141,8 @@ fn check_result(step: &Place, finish: &Place, warnings: &mut Issues) {
     if result.has("escalate") || result.has("retry") {
         return;
     }
-    let routes = step.get("next").map(|next| next.items()).unwrap_or_default();
-    let evidence = step.get("evidence").map(|kinds| kinds.items()).unwrap_or_default();
+    let routes = step.get("next").map_or_default(|next| next.items());
+    let evidence = step.get("evidence").map_or_default(|kinds| kinds.items());
     let needs = |kind| evidence.iter().any(|item| item.value.as_str() == Some(kind));
     let required = [
         ("summary", true),

@@ -158,7 +158,7 @@ impl Kind {
 pub(super) fn all_steps<'a>(graph: &Place<'a>) -> Vec<(&'a str, Place<'a>)> {
     let mut steps = Vec::new();
     for (id, step) in graph.members_of("steps") {
-        let bodies = Kind::of(&step).map(|kind| kind.bodies(&step)).unwrap_or_default();
+        let bodies = Kind::of(&step).map_or_default(|kind| kind.bodies(&step));
         steps.push((id, step));
         steps.extend(bodies.iter().flat_map(all_steps));
     }

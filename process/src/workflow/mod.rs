@@ -39,7 +39,7 @@ pub type CelSyntax = fn(&str) -> Result<(), String>;
 pub fn workflows_of(source: &str) -> Workflows {
     let parts = split::split(source.as_bytes()).ok();
     let loaded = parts.and_then(|parts| yaml::load(&parts.frontmatter, split::FRONTMATTER_LINE).ok());
-    loaded.map(|(frontmatter, _)| workflows_in(&frontmatter)).unwrap_or_default()
+    loaded.map_or_default(|(frontmatter, _)| workflows_in(&frontmatter))
 }
 
 /// A valid workflow document.

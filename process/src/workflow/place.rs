@@ -47,7 +47,7 @@ impl<'a> Place<'a> {
     }
 
     pub fn members_of(&self, key: &str) -> Vec<(&'a str, Self)> {
-        self.get(key).map(|mapping| mapping.members()).unwrap_or_default()
+        self.get(key).map_or_default(|mapping| mapping.members())
     }
 
     /// Empty if this is no list.

@@ -28,7 +28,7 @@ pub fn profile_issues(workflow: &Object) -> Vec<Issue> {
 
 /// The key `workflow` of each agent step that has one, after its step.
 fn places(frontmatter: &Value) -> Vec<(Place<'_>, Place<'_>)> {
-    let steps = Place::root(frontmatter).get("steps").map(|steps| steps.items()).unwrap_or_default();
+    let steps = Place::root(frontmatter).get("steps").map_or_default(|steps| steps.items());
     let agents = steps.iter().filter(|step| step.has("agent"));
     agents.filter_map(|step| Some((step.clone(), step.get("workflow")?))).collect()
 }

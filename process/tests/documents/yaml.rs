@@ -68,6 +68,17 @@ fn numbers() {
     assert_eq!(allowed(&n("date", "[2026-10-06, 2026-10-07]")), ["2026-10-06".into(), "2026-10-07".into()]);
 }
 
+/// `audit verify` reads the source of each version again.
+#[test]
+fn lenient_syntax_that_releases_have_accepted_stays_valid() {
+    assert_eq!(outcome(&with_steps("{ id: a, agent: >5 items }, { id: z, finish: ok }")), "ok");
+    let unindented = "inputs:\n  x:\n    type: string\n    one_of:\n      - \"two\n      lines\"";
+    assert_eq!(
+        read_valid(with_top_keys(unindented)).hash,
+        read_valid(with_input("{ type: string, one_of: [two lines] }")).hash
+    );
+}
+
 #[test]
 fn tags_anchors_and_documents() {
     // D/Y-09

@@ -54,7 +54,7 @@ impl<T> Default for Raw<T> {
 
 impl<T: View> From<Option<T>> for Raw<T> {
     fn from(value: Option<T>) -> Self {
-        value.map(Self::new).unwrap_or_default()
+        value.map_or_default(Self::new)
     }
 }
 

@@ -118,7 +118,7 @@ impl CheckAnswer {
     /// Describes the answer, such as “Answer: calm, confidence 0.9”.
     pub fn answer_text(&self) -> String {
         let answer = self.answer.as_str().map_or_else(|| self.answer.to_string(), str::to_owned);
-        let confidence = self.confidence.as_ref().map(|sure| format!(", confidence {sure}")).unwrap_or_default();
+        let confidence = self.confidence.as_ref().map_or_default(|sure| format!(", confidence {sure}"));
         match &*self.kind {
             "yes_no" => format!("Probability of yes: {answer}"),
             "rubric" => format!("Answer: level {answer}{confidence}"),

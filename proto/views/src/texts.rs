@@ -22,7 +22,7 @@ pub struct MarkedNote<'a> {
 
 impl<'a> MarkedNote<'a> {
     pub fn write(count: u32, since: Option<&str>, text: &str) -> String {
-        let since = since.map(|at| format!("{SINCE}{at}")).unwrap_or_default();
+        let since = since.map_or_default(|at| format!("{SINCE}{at}"));
         format!("{CLAIM}{count}{since}] {text}").trim_end().to_owned()
     }
 

@@ -86,7 +86,7 @@ impl Call {
         LAST.set(LAST.get() + 1);
         if arguments["requestId"].is_null() {
             let run = arguments["runId"].as_str().filter(|_| LAST.get().is_multiple_of(2));
-            let prefix = run.map(|run| format!("{run}:")).unwrap_or_default();
+            let prefix = run.map_or_default(|run| format!("{run}:"));
             arguments["requestId"] = json!(format!("{prefix}request-{}", LAST.get()));
         }
         Self::read(caller, tool, arguments)

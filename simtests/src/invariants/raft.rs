@@ -144,7 +144,7 @@ impl Group {
             return;
         }
         require!(entry.index > last.index, "the leader of {id:?} writes {entry:?}, but {last:?} is committed");
-        let votes = self.votes.get(&entry.leader).map(Vec::as_slice).unwrap_or_default();
+        let votes = self.votes.get(&entry.leader).map_or_default(Vec::as_slice);
         require!(
             entry.leader == last.leader || self.is_on_majority(votes),
             "{:?} leads {id:?} before a majority has flushed its vote",
@@ -167,7 +167,7 @@ impl Group {
         if let Some(committed) = self.committed.get(usize::try_from(last.index).expect("a short log")) {
             return require!(*committed == last, "node {node} applies {last:?} of {id:?}, another {committed:?}");
         }
-        let copies = self.entries.get(&last).map(|(_, copies)| copies.as_slice()).unwrap_or_default();
+        let copies = self.entries.get(&last).map_or_default(|(_, copies)| copies.as_slice());
         require!(self.is_on_majority(copies), "node {node} applies {last:?} of {id:?}, which no majority has flushed");
         for index in known as u64..=last.index {
             let entry = step.log_id(id, index);

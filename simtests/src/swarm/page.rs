@@ -112,7 +112,7 @@ pub async fn recorded_calls(reader: &'static str, run: String) -> Vec<RecordedCa
         let inspector: Inspector = node.operations.allow(&caller).await?;
         node.operations.run_calls(&inspector, &run).await
     });
-    calls.await.map(|found| found.calls).unwrap_or_default()
+    calls.await.map_or_default(|found| found.calls)
 }
 
 /// The names of all events in the run's timeline.

@@ -64,7 +64,7 @@ impl SourceRow {
 impl RestoreRow {
     /// One sentence for the audit log and for the records of runs.
     pub fn summary(&self) -> String {
-        let (at, source) = (self.at, self.ancestors.last().map(String::as_str).unwrap_or_default());
+        let (at, source) = (self.at, self.ancestors.last().map_or_default(String::as_str));
         let protections = if self.keeps_protections { "" } else { ", without later protections" };
         match self.restored_to {
             Some(to) => format!("Restored at {at} from cluster {source}, as of {to}{protections}."),

@@ -72,7 +72,7 @@ fn fire(change: &mut Change, step: StepIndex, kind: TimerKind) -> Result<(), Fat
 /// Notifies the assignee, the operators and the owners (DUE-NOTIFY).
 fn notify_overdue(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
     let state = &change.head.steps[step];
-    let receivers = state.item.as_ref().map(|item| Receivers::of(&item.assigned)).unwrap_or_default();
+    let receivers = state.item.as_ref().map_or_default(|item| Receivers::of(&item.assigned));
     let receivers = receivers.and_group(change.version()?.operators);
     let mut details = Object::new();
     details.set("due", state.due.map(|due| due.to_string()));

@@ -50,12 +50,12 @@ pub fn finish(mut change: Change, by: &str) -> Result<WriteBatch, Fatal> {
     by.clone_into(&mut row.by);
     row.write = change.write;
     let bytes = codec::encode(&row);
-    let before = change.before.as_ref().map(usage::of_run).unwrap_or_default();
+    let before = change.before.as_ref().map_or_default(usage::of_run);
     let after = usage::of_run(&change.head).plus(usage::bytes(bytes.len()));
     usage::update(change.store, &mut writes, &change.head.org, (before, after))?;
     writes.put(&Key::Journal { run: change.head.run, revision }, bytes);
     writes.put(&Key::Head { run: change.head.run }, codec::encode(&change.head));
-    let old = change.before.as_ref().map(index::rows).unwrap_or_default();
+    let old = change.before.as_ref().map_or_default(index::rows);
     let new = index::rows(&change.head);
     writes.0.extend(old.difference(&new).map(|key| (key.clone(), None)));
     writes.0.extend(new.difference(&old).map(|key| (key.clone(), Some(Vec::new()))));

@@ -31,7 +31,7 @@ impl Timeline<'_> {
             revision,
             at: row.at.to_string(),
             by: row.by.clone(),
-            request_id: write.map(|write| write.request.clone()).unwrap_or_default(),
+            request_id: write.map_or_default(|write| write.request.clone()),
             snapshot: write.and_then(|write| write.snapshot.clone()),
             from: write.and_then(|write| Origin::of(&write.client)),
             events: row.events.iter().map(|event| self.event(event.clone(), row.at)).collect::<Result<_, _>>()?,

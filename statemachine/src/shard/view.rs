@@ -69,7 +69,7 @@ pub fn claim(
         mode: mode(head).to_owned(),
         step: ClaimedStep {
             id: step.id.clone(),
-            instructions: work.map(|work| work.instructions.clone()).unwrap_or_default(),
+            instructions: work.map_or_default(|work| work.instructions.clone()),
             output: work.and_then(output_fields),
             evidence: work.and_then(evidence_kinds),
             next: work.and_then(|work| routes(process, work)),

@@ -154,7 +154,7 @@ pub fn json_object(fields: &[(&str, &str)]) -> String {
 /// Changes a few characters of a valid text. Each edit has 3 bytes: the position in the first 2, then the new byte.
 pub fn mutate(text: &str, edits: &[u8]) -> String {
     let mut bytes = text.as_bytes().to_vec();
-    for edit in edits.chunks_exact(3) {
+    for edit in edits.as_chunks::<3>().0 {
         let position = usize::from(u16::from_le_bytes([edit[0], edit[1]])) % (bytes.len() + 1);
         match edit[2] {
             0 => bytes.truncate(position),

@@ -24,7 +24,7 @@ pub async fn work(agent: Actor, pause: Duration) {
             tokio::time::sleep(RETRY_DELAY).await;
             continue;
         };
-        let items = page["items"].as_array().map(Vec::as_slice).unwrap_or_default();
+        let items = page["items"].as_array().map_or_default(Vec::as_slice);
         for _ in 0..items.len().min(2) {
             if agent.stop.is_stopped() {
                 return;

@@ -21,7 +21,7 @@ pub async fn approve(person: Actor, pause: Duration) {
         let work = person.client.call("get_work", &json!({"process": NAME, "limit": 20})).await;
         let read_at = Instant::now();
         let Outcome::Done(page) = work else { continue };
-        let items = page["items"].as_array().map(Vec::as_slice).unwrap_or_default();
+        let items = page["items"].as_array().map_or_default(Vec::as_slice);
         for _ in 0..items.len().min(5) {
             if person.stop.is_stopped() {
                 return;
@@ -51,7 +51,7 @@ async fn decide(person: &Actor, item: &Value, read_at: Instant) {
     }
     let Outcome::Done(view) = person.client.call("get_run", &json!({"runId": run})).await else { return };
     let read_at = Instant::now();
-    let open_items = view["workItems"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let open_items = view["workItems"].as_array().map_or_default(Vec::as_slice);
     if let Some(work_item) = open_items.iter().find(|open| open["id"] == work_item["id"]) {
         send_approval(person, run, work_item, read_at).await;
     }

@@ -32,7 +32,7 @@ pub fn write_until(deadline: Instant, clients: &[Client]) -> Vec<ClientTask> {
 
 pub async fn complete_run(client: &Client, latencies: &mut Vec<Duration>) -> Result<(), Error> {
     let run = start_run(client, latencies).await?;
-    let prefix = run.as_str().filter(|_| client.binds_ids).map(|run| format!("{run}:")).unwrap_or_default();
+    let prefix = run.as_str().filter(|_| client.binds_ids).map_or_default(|run| format!("{run}:"));
     let request_id = || format!("{prefix}{}", request_id());
     for (step, output) in [("first", json!({"number": 1})), ("second", json!({}))] {
         let claim = json!({"runId": run, "stepId": step, "requestId": request_id()});

@@ -60,6 +60,7 @@ pub fn http(connections: usize) -> Result<reqwest::Client, reqwest::Error> {
 /// The server limits the connections of each address. On Linux, `address` can be any of 127.0.0.0/8.
 pub fn http_from(address: Option<IpAddr>, connections: usize) -> Result<reqwest::Client, reqwest::Error> {
     // Fails if a provider is installed already, which is fine.
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange, but aws-lc takes minutes to build")]
     let _ = rustls::crypto::ring::default_provider().install_default();
     let client = reqwest::Client::builder().pool_max_idle_per_host(connections).connect_timeout(CONNECT_TIMEOUT);
     client.timeout(CALL_TIMEOUT).local_address(address).build()

@@ -10,5 +10,5 @@ pub fn is_settled(status: &Value, plan: &Value, nodes: usize) -> bool {
 }
 
 pub fn list(value: &Value) -> &[Value] {
-    value.as_array().map(Vec::as_slice).unwrap_or_default()
+    value.as_array().map_or_default(Vec::as_slice)
 }

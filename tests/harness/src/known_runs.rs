@@ -47,7 +47,7 @@ pub struct KnownRun {
 
 impl KnownRun {
     fn from_view(view: &Value) -> Self {
-        let steps = view["steps"].as_array().map(Vec::as_slice).unwrap_or_default();
+        let steps = view["steps"].as_array().map_or_default(Vec::as_slice);
         let step = |id| steps.iter().find(|step| step["id"] == id);
         let progress = STEPS.map(|id| step(id).map_or(Progress::NotReady, |step| Progress::read(&step["state"])));
         let updated_at = view["run"]["updatedAt"].as_str().unwrap_or_default().to_owned();

@@ -75,7 +75,7 @@ impl Reader {
         let sent_at = Instant::now();
         let work = self.client.call("get_work", &json!({"process": NAME, "limit": 100})).await;
         let Outcome::Done(page) = work else { return None };
-        let items = page["items"].as_array().map(Vec::as_slice).unwrap_or_default();
+        let items = page["items"].as_array().map_or_default(Vec::as_slice);
         let stale = items.iter().filter(|item| {
             let (run, step) = (item["runId"].as_str(), item["stepId"].as_str());
             let known_runs = &self.history.known_runs;

@@ -103,7 +103,7 @@ impl<'a> Calls<'a> {
             CallReply::Made(_) | CallReply::Refused(_) | CallReply::Replayed(_) => return Ok(of_called(called)),
         };
         if result.outcome != Outcome::Done {
-            self.failed = Some(path.to_owned()).filter(|_| !caller.rules.is_repeatable(path));
+            self.failed = (!caller.rules.is_repeatable(path)).then(|| path.to_owned());
             return Ok(error(result.text));
         }
         if is_recorded && result.is_cut {

@@ -39,7 +39,7 @@ const HARMLESS: [&str; 24] = [
 
 fn parse(text: &str) -> anyhow::Result<Map<String, Value>> {
     let read = |text: &str| -> Result<Map<String, Value>, String> {
-        let options = serde_saphyr::options! { strict_booleans: true };
+        let options = serde_saphyr::options! { strict_booleans: true, lowercase_radix_prefixes_only: true };
         let config: Map<String, Value> =
             serde_saphyr::from_str_with_options(text, options).map_err(|error| error.to_string())?;
         if has_odd_key(&config) { Err("a key has a no-break space".to_owned()) } else { Ok(config) }

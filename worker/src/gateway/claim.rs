@@ -197,7 +197,7 @@ impl Holder for Claim<'_> {
         Box::pin(async move {
             let lease = self.lease.lock().await;
             arguments["token"] = lease.token.as_str().into();
-            let session = self.session.lock().await.as_ref().map(|id| format!(":{id}")).unwrap_or_default();
+            let session = self.session.lock().await.as_ref().map_or_default(|id| format!(":{id}"));
             arguments["requestId"] = (request_id(&self.place.run) + &session).into();
             self.gateway.cluster.call(self.agent, tool, arguments, limit.unwrap_or(RECORD_TIMEOUT)).await
         })

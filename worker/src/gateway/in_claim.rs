@@ -37,6 +37,7 @@ async fn wait_for_running(start: Instant) -> bool {
 
 impl Gateway {
     /// A process without rules allows each call. So an agent must not get tools by starting just any process, and claiming its step.
+    #[expect(clippy::result_large_err, reason = "the error is the agent's reply, and is returned once per call")]
     async fn claim_of<'a>(&'a self, agent: &'a Agent, token: &str) -> Result<Claim<'a>, CallToolResult> {
         let claim = Claim::open(self, Some(agent), token).await;
         let claim = claim.map_err(|error| replies::not_made(&replies::sentence(&error)))?;

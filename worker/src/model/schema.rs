@@ -89,7 +89,7 @@ fn field(declared: &Value) -> Object {
         "date" => schema.set("type", "string").set("format", "date"),
         "datetime" => schema.set("type", "string").set("format", "date-time"),
         "person" => schema.set("type", "string").set("description", "A person, usually by e-mail address"),
-        "list" => schema.set("type", "array").set("items", get(declared, "items").map(field).unwrap_or_default()),
+        "list" => schema.set("type", "array").set("items", get(declared, "items").map_or_default(field)),
         _ => &mut schema,
     };
     for (from, to) in [("description", "description"), ("one_of", "enum")] {

@@ -72,7 +72,7 @@ impl<'a> Listener<'a> {
         match question {
             Question::Call(call) => self.call(call, lines).await,
             Question::List => self.list().await,
-            Question::Withdraw(action) => Ok(self.caller.withdraw(action).await?.map(refused).unwrap_or_default()),
+            Question::Withdraw(action) => Ok(self.caller.withdraw(action).await?.map_or_default(refused)),
             Question::Make { has_program } => self.make(has_program, lines).await,
         }
     }

@@ -32,7 +32,7 @@ pub fn of(config: &ServerConfig, secrets: &Secrets) -> String {
     let hash = agentprocess::hex(&Sha256::digest(all.to_string())[..HASH_BYTES]);
 
     let written = secrets.hide(&words_without_credentials(config.written.iter()).join(" "));
-    let place = folder.map(|folder| format!(", in {}", shorten(&folder, PART_CHARS))).unwrap_or_default();
+    let place = folder.map_or_default(|folder| format!(", in {}", shorten(&folder, PART_CHARS)));
     let text = format!("{}{place} (settings {hash})", shorten(&without_keys(&written), PART_CHARS));
     text.replace(char::is_control, " ")
 }

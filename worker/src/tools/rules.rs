@@ -156,6 +156,6 @@ impl Rules {
         if let Some(pointer) = self.key_argument(&tool.path()) {
             key_argument::hide(&mut schema, pointer);
         }
-        schema.as_object_mut().map(std::mem::take).unwrap_or_default()
+        schema.as_object_mut().map_or_default(std::mem::take)
     }
 }

@@ -121,7 +121,7 @@ impl Servers {
     }
 
     pub fn left_out(&self) -> BTreeMap<String, String> {
-        self.source.as_ref().map(|source| source.left_out.clone()).unwrap_or_default()
+        self.source.as_ref().map_or_default(|source| source.left_out.clone())
     }
 
     pub fn refusal_of_placeholder(&self, arguments: &Value) -> Option<String> {

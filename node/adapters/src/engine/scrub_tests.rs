@@ -43,7 +43,7 @@ fn used_bytes(folder: &Path) -> u64 {
 }
 
 fn has_value(folder: &Path, row: u8) -> bool {
-    let has = |bytes: Vec<u8>| bytes.chunks_exact(4096).any(|part| part == [row + 128; 4096]);
+    let has = |bytes: Vec<u8>| bytes.as_chunks().0.contains(&[row + 128; 4096]);
     std::fs::read_dir(folder).unwrap().any(|file| std::fs::read(file.unwrap().path()).is_ok_and(has))
 }
 

@@ -184,7 +184,7 @@ fn to_answer(question: &QuestionKind, label: usize, confidence: f64) -> Answer {
     match question {
         QuestionKind::YesNo { .. } => Answer::YesNo(number(if label == 0 { confidence } else { 1.0 - confidence })),
         QuestionKind::Choice { one_of, .. } => {
-            let name = one_of.get(label).map(|(name, _)| name.clone()).unwrap_or_default();
+            let name = one_of.get(label).map_or_default(|(name, _)| name.clone());
             Answer::Choice { name, confidence: number(confidence) }
         }
         QuestionKind::Rubric { .. } => Answer::Rubric { level: label, confidence: number(confidence) },

@@ -25,7 +25,7 @@ impl Proxies {
         let proxy = |name: &str| get(name).or_else(|| get("ALL_PROXY")).unwrap_or_default();
         let (http, https) = (proxy("HTTP_PROXY"), proxy("HTTPS_PROXY"));
         let exceptions = format!("{LOOPBACK},{}", get("NO_PROXY").unwrap_or_default());
-        Self { matcher: Matcher::builder().http(&http).https(&https).no(exceptions).build(), http, https }
+        Self { matcher: Matcher::builder().http(&http).https(&https).no(exceptions).build_lossy(), http, https }
     }
 
     /// The URL of the proxy. `None`: connect directly.

@@ -9,7 +9,7 @@ const ZERO_WIDTH_SPACE: char = '\u{200b}';
 pub fn slack_message(letter: &Letter, public_url: &str) -> Value {
     let line = |item: &Item| {
         let until = if item.is_overdue { "overdue since" } else { "until" };
-        let due = item.due.as_ref().map(|due| format!(", {until} {due}")).unwrap_or_default();
+        let due = item.due.as_ref().map_or_default(|due| format!(", {until} {due}"));
         let text = escape(&format!("{}. {} ({}{due})", item.title, item.short_ask(), item.process));
         format!("{text} <{}|Open>", item.url)
     };

@@ -10,7 +10,7 @@ const LINE_CHARS_MAX: usize = 400;
 pub(super) fn teams_message(letter: &Letter, public_url: &str) -> Value {
     let item = |item: &Item| {
         let until = if item.is_overdue { "overdue since" } else { "until" };
-        let due = item.due.as_ref().map(|due| format!(", {until} {due}")).unwrap_or_default();
+        let due = item.due.as_ref().map_or_default(|due| format!(", {until} {due}"));
         line(&format!("{}. {} ({}{due})", item.title, item.short_ask(), item.process), "Open", &item.url)
     };
     let more = letter.more + letter.items.len().saturating_sub(ITEMS_MAX);

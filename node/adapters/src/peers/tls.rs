@@ -20,7 +20,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::certificate_errors::explain;
 use crate::blocking::poll;
-use crate::http_client::install_tls;
+use crate::http_client::tls_provider;
 
 const ALPN: &[u8] = b"h2";
 /// The last second of the year 9999, in seconds since 1970. No certificate can be valid for longer.
@@ -66,7 +66,6 @@ pub fn check_certificate(files: &ClusterTls) -> Result<(), TlsError> {
 }
 
 fn check_contents(files: &ClusterTls, contents: [Vec<u8>; 3]) -> Result<(), TlsError> {
-    install_tls();
     let chain = certificates(&files.certificate, &contents[0])?;
     let verifier = verifier(&files.authority, roots(&files.authority, &contents[2])?)?;
     parse(files, contents)?;
@@ -79,7 +78,6 @@ fn check_contents(files: &ClusterTls, contents: [Vec<u8>; 3]) -> Result<(), TlsE
 
 impl Tls {
     pub(super) fn new(files: ClusterTls) -> Result<Self, TlsError> {
-        install_tls();
         let current = Mutex::new(parse(&files, read(&files)?)?);
         let polled = files.clone();
         let contents = poll(move || read(&polled)).map_err(|e| error(&files.certificate, e))?;
@@ -167,7 +165,7 @@ fn roots(path: &Path, pem: &[u8]) -> Result<Arc<RootCertStore>, TlsError> {
 }
 
 fn verifier(path: &Path, roots: Arc<RootCertStore>) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
-    WebPkiClientVerifier::builder(roots).build().map_err(|e| error(path, e))
+    WebPkiClientVerifier::builder_with_provider(roots, tls_provider()).build().map_err(|e| error(path, e))
 }
 
 fn parse(files: &ClusterTls, contents: [Vec<u8>; 3]) -> Result<TlsConfig, TlsError> {
@@ -180,7 +178,9 @@ fn parse(files: &ClusterTls, contents: [Vec<u8>; 3]) -> Result<TlsConfig, TlsErr
     })?;
     let roots = roots(&files.authority, &contents[2])?;
     let verifier = verifier(&files.authority, Arc::clone(&roots))?;
-    let mut server = ServerConfig::builder_with_protocol_versions(&[&TLS13])
+    let mut server = ServerConfig::builder_with_provider(tls_provider())
+        .with_protocol_versions(&[&TLS13])
+        .map_err(|e| error(&files.certificate, e))?
         .with_client_cert_verifier(verifier)
         .with_single_cert(chain.clone(), key.clone_key())
         .map_err(|e| error(&files.certificate, explain(&e)))?;
@@ -189,7 +189,9 @@ fn parse(files: &ClusterTls, contents: [Vec<u8>; 3]) -> Result<TlsConfig, TlsErr
     server.session_storage = Arc::new(NoServerSessionStorage {});
     server.send_tls13_tickets = 0;
 
-    let mut client = ClientConfig::builder_with_protocol_versions(&[&TLS13])
+    let mut client = ClientConfig::builder_with_provider(tls_provider())
+        .with_protocol_versions(&[&TLS13])
+        .map_err(|e| error(&files.certificate, e))?
         .with_root_certificates(roots)
         .with_client_auth_cert(chain, key)
         .map_err(|e| error(&files.certificate, explain(&e)))?;

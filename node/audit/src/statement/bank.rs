@@ -120,7 +120,7 @@ impl BankFile {
         }
         let status = if *is_pending { "Pending" } else { "" };
         let instructed = instructed.filter(|(amount, currency)| booking.can_result_from(*amount, *currency));
-        let instructed = instructed.map(|(amount, currency)| format(amount, currency)).unwrap_or_default();
+        let instructed = instructed.map_or_default(|(amount, currency)| format(amount, currency));
         let side = if amount.is_negative() { "DR" } else { "CR" };
         let amount = format!("{} {side}", digits(*amount, *currency));
         let date = date.to_string();

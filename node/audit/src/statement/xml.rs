@@ -31,10 +31,10 @@ pub(super) fn read(text: &str, take: &mut dyn FnMut(&str, &Element) -> anyhow::R
             }
         };
         match reader.read_event().with_context(invalid)? {
-            Event::Text(text) => add_text(&text.decode()?),
-            Event::CData(text) => add_text(&text.decode()?),
+            Event::Text(text) => add_text(&text),
+            Event::CData(text) => add_text(&text),
             // Only the entities of XML itself are known, so a file cannot include another one.
-            Event::GeneralRef(name) => add_text(&unescape(&format!("&{};", name.decode()?)).with_context(invalid)?),
+            Event::GeneralRef(name) => add_text(&unescape(&format!("&{};", &*name)).with_context(invalid)?),
             Event::Start(tag) => {
                 ensure!(open.len() < DEPTH_MAX, "line {line} has more than {DEPTH_MAX} levels of elements; {ADVICE}");
                 open.push(Element::new(&tag, line).with_context(invalid)?);
@@ -60,14 +60,13 @@ pub(super) fn read(text: &str, take: &mut dyn FnMut(&str, &Element) -> anyhow::R
 
 impl Element {
     fn new(tag: &BytesStart<'_>, line: u64) -> anyhow::Result<Self> {
-        let string = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let mut children = Vec::new();
         for attribute in tag.attributes() {
             let attribute = attribute?;
-            let name = string(attribute.key.local_name().as_ref());
-            children.push(Self { name, line, text: string(&attribute.value), children: Vec::new() });
+            let name = attribute.key.local_name().as_ref().to_owned();
+            children.push(Self { name, line, text: attribute.value.into_owned(), children: Vec::new() });
         }
-        Ok(Self { name: string(tag.local_name().as_ref()), line, text: String::new(), children })
+        Ok(Self { name: tag.local_name().as_ref().to_owned(), line, text: String::new(), children })
     }
 
     /// The elements at a path such as `NtryDtls/TxDtls`.

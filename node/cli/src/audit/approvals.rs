@@ -49,7 +49,7 @@ fn print_made_by_hand(all: &[MadeByHand]) {
     }
     println!("\nExecuted by hand, outside of all limits: {}", quantity(all.len() as u64, "case"));
     let row = |found: &MadeByHand| {
-        let call = found.call.map(|call| format!(" {call}")).unwrap_or_default();
+        let call = found.call.map_or_default(|call| format!(" {call}"));
         let limits: Vec<_> = found.stopped_by.iter().map(|name| format!("limit {name}")).collect();
         [
             found.at.clone(),

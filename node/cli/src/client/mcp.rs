@@ -140,7 +140,7 @@ impl Mcp {
     /// Calls a tool that changes something, for `run` if it exists already.
     pub async fn change(&self, run: Option<&str>, tool: &str, mut arguments: Object) -> anyhow::Result<Box<RawValue>> {
         // With the run's id first, the call needs no other shard.
-        let run = run.map(|run| format!("{run}:")).unwrap_or_default();
+        let run = run.map_or_default(|run| format!("{run}:"));
         arguments.set("requestId", format!("{run}{}", uuid::Uuid::new_v4()));
         self.call(tool, arguments).await
     }

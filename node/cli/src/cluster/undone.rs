@@ -82,7 +82,7 @@ pub async fn release(client: &Client, yes: bool, consent: &Consent) -> anyhow::R
     confirm("End maintenance mode?", yes)?;
     eprintln!("Releasing the cluster. Taking over its stores can take up to a minute.");
     let print = |deletion: &DeletionStatus| {
-        println!("The cluster is released. {}", deletion.paused.as_deref().map(line).unwrap_or_default());
+        println!("The cluster is released. {}", deletion.paused.as_deref().map_or_default(line));
     };
     let (path, request) = match consent.replaces.clone() {
         _ if consent.accept_data_loss => ("/restore/take-over", String::new()),

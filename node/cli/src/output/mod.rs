@@ -209,7 +209,7 @@ pub(crate) fn print_version(version: &Version) {
 }
 
 pub(crate) fn subject_text(subject: Option<&Subject>) -> String {
-    subject.map(|subject| subject.value.clone()).unwrap_or_default()
+    subject.map_or_default(|subject| subject.value.clone())
 }
 
 /// `people` is that of an answer. A group, an agent or an unknown person stays as it is.

@@ -115,7 +115,7 @@ fn print_table(table: &Table) {
 
 fn print_runs(page: &RunPage) {
     let rows = page.items.iter().map(|run| {
-        let name = run.subject.as_ref().map(|subject| subject.value.clone()).unwrap_or_default();
+        let name = run.subject.as_ref().map_or_default(|subject| subject.value.clone());
         [run.id.clone(), run.started_at.clone(), run.outcome.clone().unwrap_or_else(|| run.state.clone()), name]
     });
     if page.items.is_empty() {

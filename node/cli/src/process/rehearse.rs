@@ -161,7 +161,7 @@ fn print_actions(turn: &Turn) {
 }
 
 fn heading(turn: &Turn) -> String {
-    let until = turn.until.as_ref().map(|until| format!(", until {until}")).unwrap_or_default();
+    let until = turn.until.as_ref().map_or_default(|until| format!(", until {until}"));
     let overdue = if turn.overdue { ", overdue" } else { "" };
     line(&format!("{} ({}{until}{overdue})", turn.step.as_deref().unwrap_or("start"), turn.who))
 }

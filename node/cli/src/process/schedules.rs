@@ -84,7 +84,7 @@ impl Schedules {
             SchedulesCommand::Pause(named) => client.run(Method::POST, &named.path("pause"), "", print_state).await,
             SchedulesCommand::Resume(named) => client.run(Method::POST, &named.path("resume"), "", print_state).await,
             SchedulesCommand::Run { named, at } => {
-                let query = at.map(|at| format!("?at={}", encode(&at))).unwrap_or_default();
+                let query = at.map_or_default(|at| format!("?at={}", encode(&at)));
                 let print_run = |started: &ScheduledRun| println!("Started run {}", line(&started.run));
                 client.run(Method::POST, &named.path(&format!("run{query}")), "", print_run).await
             }

@@ -103,7 +103,7 @@ fn inbound_text(InboundStatus { name, url, deliveries, ignored, refused_in_a_row
 fn outbound_text(webhook: &OutboundStatus) -> String {
     let OutboundStatus { name, url, sent, waiting, dropped, last_dropped_at, messages } = webhook;
     let url = line(url.as_deref().unwrap_or("no longer in the bindings"));
-    let last = last_dropped_at.as_ref().map(|at| format!(" (last: {})", relative(at))).unwrap_or_default();
+    let last = last_dropped_at.as_ref().map_or_default(|at| format!(" (last: {})", relative(at)));
     let head = format!("Outbound {name}: {url}\n{sent} sent, {waiting} waiting, {dropped} dropped{last}");
     if messages.is_empty() {
         return head;

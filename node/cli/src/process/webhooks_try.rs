@@ -79,8 +79,7 @@ impl Try {
             println!("{all}");
         } else {
             for TriedDelivery { result, id, reason, fields, note } in results {
-                let id =
-                    id.as_deref().map(line).filter(|id| !id.is_empty()).map(|id| format!(" {id}")).unwrap_or_default();
+                let id = id.as_deref().map(line).filter(|id| !id.is_empty()).map_or_default(|id| format!(" {id}"));
                 println!("{}{id}: {}", result.as_str(), line(&reason));
                 for (name, value) in fields.iter().flat_map(Object::iter) {
                     println!("  {}", line(&format!("{name}: {value}")));

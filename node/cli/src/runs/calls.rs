@@ -135,7 +135,7 @@ fn print_calls(page: &CallPage) {
 
 fn describe(page: &CallPage, call: &ListedCall) -> String {
     let ListedCall { at, run, process, step, tool, agent, outcome, .. } = call;
-    let number = call.call.map(|number| format!(" {number}")).unwrap_or_default();
+    let number = call.call.map_or_default(|number| format!(" {number}"));
     let mode = if call.mode.is_some() { " (test run)" } else { "" };
     let mut lines =
         vec![format!("{at} {tool}: {outcome}"), format!("{run} {step}{number} in {process}{mode}, by {agent}")];

@@ -189,7 +189,7 @@ fn print_stuck(stuck: &StuckRuns) {
                 ]
             } else {
                 let (who, subject) =
-                    (named(&stuck.people, open.map(waits_for).unwrap_or_default()), subject_text(run.subject.as_ref()));
+                    (named(&stuck.people, open.map_or_default(waits_for)), subject_text(run.subject.as_ref()));
                 let about = step.event.as_ref().map_or(subject, HeldEvent::outlook);
                 [name, run.id.clone(), step.step_id.clone(), who, relative(&step.since), about]
             });

@@ -204,7 +204,7 @@ async fn settle_one(client: &Client, answer: &Answer, options: &SettleOptions) -
             CallAnswer::Again => "Allow a second effect?",
             CallAnswer::Skip => "Record that it did not happen, and skip it? The later actions then go on.",
         };
-        confirm(&format!("{}\n{question}", tried.found.as_ref().map(describe).unwrap_or_default()), false)?;
+        confirm(&format!("{}\n{question}", tried.found.as_ref().map_or_default(describe)), false)?;
     }
     let print = |settled: &SettledCall| {
         print_settled(settled);

@@ -370,7 +370,7 @@ async fn with_caller_and_assignee(error: anyhow::Error, mcp: &Mcp, item: &WorkIt
         return error;
     };
     let caller = mcp.token.text(&mcp.http).await.ok().and_then(|token| name_in_token(&token));
-    let caller = caller.map(|name| format!(" You are {}.", line(&name))).unwrap_or_default();
+    let caller = caller.map_or_default(|name| format!(" You are {}.", line(&name)));
     anyhow!("{error}{caller} This item is for {}.", line(assignee))
 }
 

@@ -187,7 +187,7 @@ async fn send(client: &Client, request: &ReassignRequest) -> anyhow::Result<Reas
 
 fn print_result(result: &Reassignment) {
     let shown = result.items.iter().filter(|item| result.dry_run || item.error.is_some()).map(|item| {
-        let before = named(&result.people, item.assigned_before.as_ref().map(AssignedTo::name).unwrap_or_default());
+        let before = named(&result.people, item.assigned_before.as_ref().map_or_default(AssignedTo::name));
         let text = item
             .error
             .as_ref()

@@ -179,7 +179,7 @@ impl Control {
             }
             Candidacy::Never | Candidacy::Always => BTreeSet::new(),
         };
-        let exited = self.member.as_ref().map(|member| member.peers.exited()).unwrap_or_default();
+        let exited = self.member.as_ref().map_or_default(|member| member.peers.exited());
         let disconnected_for = self.observe_connections(state);
         let remove_after = self.member.as_ref().and_then(|member| member.settings.dead_node_remove_after);
         let adds_shards = self.adds_shards && self.has_lasting_nodes(state);

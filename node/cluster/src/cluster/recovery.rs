@@ -110,7 +110,7 @@ pub fn stored_groups(folders: &[StoppedNode]) -> anyhow::Result<BTreeMap<GroupId
         let replicas = folders.iter().filter_map(|folder| Some((folder, folder.replicas.get(&group)?.as_ref()?)));
         // Of equal replicas, the last one wins. The one in the first folder needs no copy.
         let best = replicas.rev().max_by_key(|(_, replica)| (replica.last.0, replica.last_leader, replica.last.1));
-        let voters = best.map(|(_, replica)| replica.voters.clone()).unwrap_or_default();
+        let voters = best.map_or_default(|(_, replica)| replica.voters.clone());
         groups.insert(group, StoredGroup { voters, best });
     }
     let catalog = groups.get(&GroupId::Catalog).and_then(|catalog| catalog.best);

@@ -163,7 +163,7 @@ fn time_limits(claims: &Value) -> String {
         }
     };
     let now = i64::try_from(now().as_millis()).unwrap_or(i64::MAX);
-    let start = claims.get("nbf").map(|_| format!("nbf {}, ", time("nbf"))).unwrap_or_default();
+    let start = claims.get("nbf").map_or_default(|_| format!("nbf {}, ", time("nbf")));
     format!("{start}exp {}; now it is {}", time("exp"), Timestamp(now))
 }
 

@@ -279,7 +279,7 @@ fn scheme(Scheme { signature, signed, timestamp, encoding }: &Scheme) -> Value {
 
 pub(super) fn sentence(name: &str, webhook: &InboundWebhook, format: AnyFormat<'_>) -> String {
     let InboundModes { fixed, tests_are_live } = webhook.modes;
-    let mode = fixed.map(|mode| format!(" It reaches only {} runs.", mode_name(mode))).unwrap_or_default();
+    let mode = fixed.map_or_default(|mode| format!(" It reaches only {} runs.", mode_name(mode)));
     let tests = if tests_are_live { " Test deliveries count as live ones." } else { "" };
     format!("The webhook “{name}” {}{}.{mode}{tests}", effect(webhook), clause(&webhook.options.filter, format))
 }

@@ -86,7 +86,7 @@ impl WritingTools {
                     approvers,
                     conditions: rule.action().into_iter().flat_map(|it| conditions(it, format)).chain(calls).collect(),
                     missing_maximum: rule.action().and_then(|action| missing_maximum(process, action, format)),
-                    limits: rule.action().map(|action| limits(action, format)).unwrap_or_default(),
+                    limits: rule.action().map_or_default(|action| limits(action, format)),
                 });
             }
             if !unapproved.is_empty() {

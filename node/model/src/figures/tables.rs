@@ -131,7 +131,7 @@ fn used_versions(figures: &ProcessFigures) -> impl Iterator<Item = &VersionFigur
 pub fn notes(step: &StepFigures) -> Vec<String> {
     // A card has no room to say that a figure covers only some runs.
     let open = step.open.filter(|_| !step.is_partly_measured());
-    let age = open.map(|open| format!(", for {}", time(open.age.median_ms))).unwrap_or_default();
+    let age = open.map_or_default(|open| format!(", for {}", time(open.age.median_ms)));
     let lines = [
         Some(format!("{} here now{age}", step.now)),
         open.filter(|open| open.overdue > 0).map(|open| format!("{} overdue", open.overdue)),
@@ -275,7 +275,7 @@ impl Writer<'_> {
         }
         if used_versions(figures).count() > 1 {
             let rows = used_versions(figures).map(|of| {
-                let median = of.duration.map(|times| time(times.median_ms)).unwrap_or_default();
+                let median = of.duration.map_or_default(|times| time(times.median_ms));
                 row(
                     of.version.to_string(),
                     [of.runs.started.to_string(), of.runs.open.to_string(), median].map(plain).into(),

@@ -17,7 +17,7 @@ pub fn form_fields(text: &[u8]) -> impl Iterator<Item = (String, String)> {
 
 pub(super) fn parse(headers: &Headers, body: &[u8]) -> Result<Value, Refusal> {
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
-    let header = |name: &str| headers.get(name).map(|value| value.to_ascii_lowercase()).unwrap_or_default();
+    let header = |name: &str| headers.get(name).map_or_default(|value| value.to_ascii_lowercase());
     let error = match parse_json(body) {
         Ok(value) => return Ok(value),
         Err(error) => error,

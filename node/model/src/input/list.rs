@@ -84,7 +84,7 @@ fn split(text: &str, separators: &[char]) -> Vec<String> {
 pub fn pasted_rows(columns: &[Column], typed: &str) -> Result<Vec<Vec<String>>, InputError> {
     let simple = |name: &str| name.to_lowercase().replace(|c: char| !c.is_alphanumeric(), "");
     let mut rows = table(typed);
-    let header = rows.first().map(Vec::as_slice).unwrap_or_default();
+    let header = rows.first().map_or_default(Vec::as_slice);
     let known: Vec<String> = columns.iter().map(|column| simple(&column.name)).collect();
     let position = |name: String| known.iter().position(|column| *column == name);
     // A longer first row is refused anyway.

@@ -30,7 +30,7 @@ impl TryActions {
         self.proposed += 1;
         if self.proposed <= NAMED_MAX {
             let headline = tool_calls::headline(call, format);
-            let suffix = headline.as_ref().map(|headline| format!(": {headline}")).unwrap_or_default();
+            let suffix = headline.as_ref().map_or_default(|headline| format!(": {headline}"));
             let plain = headline.map(|headline| format!("{PROPOSED}: {headline}"));
             entry.line_of(LineKind::Proposal(plain), PROPOSED, format!("{}{suffix}", call_text(call)));
         }

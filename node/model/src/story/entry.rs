@@ -220,8 +220,8 @@ impl Entry {
 
     /// Returns the entry's headline, such as “Manager ok: approved by Kim”.
     pub fn headline(&self) -> String {
-        let step = self.step_title.as_deref().map(|step| format!("{step}: ")).unwrap_or_default();
-        let by = self.by.as_ref().map(|by| format!(" by {}", by.name)).unwrap_or_default();
+        let step = self.step_title.as_deref().map_or_default(|step| format!("{step}: "));
+        let by = self.by.as_ref().map_or_default(|by| format!(" by {}", by.name));
         format!("{step}{}{by}", self.act_text())
     }
 
@@ -276,7 +276,6 @@ impl Entry {
             .values(&output.clone().unwrap_or_default())
             .check(check.get());
         self.facts.extend(evidence.clone().filter(|items| !items.is_empty()).map(Fact::Evidence));
-        self.line("Route", next.as_deref().map(|step| titles.step(step)).unwrap_or_default())
-            .said("Reason", reason.as_deref())
+        self.line("Route", next.as_deref().map_or_default(|step| titles.step(step))).said("Reason", reason.as_deref())
     }
 }

@@ -214,7 +214,7 @@ pub fn table(value: &Value, format: AnyFormat<'_>) -> Option<Table> {
     let columns: Vec<Cell> = names.iter().map(column).collect();
     let rows = objects.iter().map(|object| {
         let cells = names.iter().zip(&columns).map(|(name, column)| Cell {
-            text: object.get(name).map(|value| text(name, value, format)).unwrap_or_default(),
+            text: object.get(name).map_or_default(|value| text(name, value, format)),
             is_number: column.is_number,
         });
         cells.collect::<Vec<_>>()

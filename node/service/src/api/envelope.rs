@@ -54,7 +54,7 @@ impl Envelope {
     pub fn refusal(&self) -> Option<Refusal> {
         let code = self.error_code?;
         let error = serde_json::from_str::<EnvelopeView<IgnoredAny>>(&self.text).ok().and_then(|answer| answer.error);
-        let (message, issues) = error.map(|error| (error.message, error.issues)).unwrap_or_default();
+        let (message, issues) = error.map_or_default(|error| (error.message, error.issues));
         Some(Refusal::new(code, message).with_issues(issues))
     }
 

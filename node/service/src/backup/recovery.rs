@@ -42,7 +42,7 @@ pub fn cluster_id(node: &StoppedNode) -> String {
 
 impl Recovery<'_> {
     fn positions(&self) -> Positions {
-        let last = |stored: &StoredGroup| stored.best.map(|(_, replica)| replica.last).unwrap_or_default();
+        let last = |stored: &StoredGroup| stored.best.map_or_default(|(_, replica)| replica.last);
         self.groups.iter().map(|(group, stored)| (*group, last(stored))).collect()
     }
 

@@ -33,7 +33,7 @@ impl Figures<'_> {
         let (organizations, now) = (self.organizations.get(), self.clock.now());
         let with_runs = usage::all(state).map_err(|e| e.0)?.into_iter().map(|(org, _)| org);
         for org in with_runs.chain(organizations.keys().cloned()).collect::<BTreeSet<_>>() {
-            let days = organizations.get(&org).map(|settings| settings.days(now)).unwrap_or_default();
+            let days = organizations.get(&org).map_or_default(|settings| settings.days(now));
             if figures::days_with(state, &org, &days, now).map_err(|e| e.0)?
                 != figures::days(state, &org).map_err(|e| e.0)?
             {

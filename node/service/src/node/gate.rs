@@ -70,7 +70,7 @@ async fn check_cluster(
         return Err(OperationError::new(Code::NotFound, message));
     }
     let rule = move |survey: &ClusterSurvey| {
-        let mut why = stopped.as_ref().map(|stopped| survey.why_unstoppable(stopped)).unwrap_or_default();
+        let mut why = stopped.as_ref().map_or_default(|stopped| survey.why_unstoppable(stopped));
         if stopped.is_none() || nodes.is_some() {
             why.extend(survey.why_unsettled(nodes));
         }

@@ -103,7 +103,7 @@ impl NodeMetrics {
 
     fn missing_replicas(&self, replicas: &[ReplicaStats]) -> Vec<(String, i64)> {
         let topology = Topology::read_local(&self.groups).unwrap_or_default();
-        let connected = self.peers.as_ref().map(|peers| peers.releases()).unwrap_or_default();
+        let connected = self.peers.as_ref().map_or_default(|peers| peers.releases());
         let missing = |shard: &ReplicaStats| {
             let missing = topology.missing_replicas(shard.agreed_voters(), |node| connected.contains_key(&node));
             (group_name(shard.group), i64::try_from(missing).unwrap_or(i64::MAX))

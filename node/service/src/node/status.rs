@@ -76,7 +76,7 @@ async fn ask_all_nodes(
         add_removals(&mut status, topology, &reached);
     }
     add_details(&mut status, &groups.details(reached).await);
-    let mut builds = peers.as_deref().map(Peers::builds).unwrap_or_default();
+    let mut builds = peers.as_deref().map_or_default(Peers::builds);
     builds.insert(groups.node(), build);
     let releases = peers.map_or_else(|| [(groups.node(), groups.release())].into(), |peers| peers.releases());
     for node in &mut status.nodes {
@@ -148,12 +148,12 @@ fn cluster_status(
     peers: Option<&Peers>,
     topology: Option<&Topology>,
 ) -> ClusterStatus {
-    let zones = topology.map(Topology::zones).unwrap_or_default();
+    let zones = topology.map_or_default(Topology::zones);
     let planned = |topology: &Topology| topology.planned_members(catalog_voters(topology, &reports), &BTreeSet::new());
-    let planned = topology.map(planned).unwrap_or_default();
-    let links = peers.map(Peers::stats).unwrap_or_default();
+    let planned = topology.map_or_default(planned);
+    let links = peers.map_or_default(Peers::stats);
     let addresses: BTreeMap<u64, String> = links.into_iter().map(|link| (link.peer, link.address)).collect();
-    let skews = peers.map(Peers::skews).unwrap_or_default();
+    let skews = peers.map_or_default(Peers::skews);
     // Includes groups without any reported replica.
     let mut replicas: BTreeMap<GroupId, Vec<(u64, ReplicaStats)>> =
         planned.keys().map(|group| (*group, Vec::new())).collect();
@@ -219,7 +219,7 @@ fn cluster_status(
 fn catalog_voters(topology: &Topology, reports: &[Report]) -> BTreeSet<u64> {
     let alive = |node: u64| reports.iter().any(|(number, report)| *number == node && report.is_ok());
     let leader = reported_leaders(reports).remove(&GroupId::Catalog);
-    leader.map(|(_, catalog)| topology.catalog_voters(catalog, alive)).unwrap_or_default()
+    leader.map_or_default(|(_, catalog)| topology.catalog_voters(catalog, alive))
 }
 
 fn group_status(group: GroupId, replicas: &[(u64, ReplicaStats)], planned: Option<&Members>) -> GroupStatus {
@@ -228,7 +228,7 @@ fn group_status(group: GroupId, replicas: &[(u64, ReplicaStats)], planned: Optio
     let latest = leader.or_else(|| replicas.iter().max_by_key(|(_, stats)| (stats.term, stats.last)));
     let (term, last) = latest.map_or((0, 0), |(_, stats)| (stats.term, stats.last));
     let members = |members: fn(&ReplicaStats) -> BTreeSet<u64>| {
-        latest.map(|(_, stats)| members(stats).into_iter().collect()).unwrap_or_default()
+        latest.map_or_default(|(_, stats)| members(stats).into_iter().collect())
     };
     let replica = |(node, stats): &(u64, ReplicaStats)| ReplicaStatus {
         node: *node,
@@ -238,7 +238,7 @@ fn group_status(group: GroupId, replicas: &[(u64, ReplicaStats)], planned: Optio
         differs: stats.differs,
         stopped: stats.stopped.clone(),
     };
-    let planned_voters: Vec<_> = planned.map(|planned| planned.voters.iter().copied().collect()).unwrap_or_default();
+    let planned_voters: Vec<_> = planned.map_or_default(|planned| planned.voters.iter().copied().collect());
     GroupStatus {
         group: group_name(group),
         leader: leader.map(|(node, _)| *node),

@@ -168,7 +168,7 @@ impl Operations {
         let group = |role: &str| latest.and_then(|version| version.roles.get(role).cloned());
         let roles = process.roles().into_iter().map(|role| RoleToBind { role: role.to_owned(), group: group(role) });
         let file = (self.read_process)(None, draft.source.as_bytes());
-        let warnings = file.as_ref().map(|(document, _)| to_strings(&document.warnings)).unwrap_or_default();
+        let warnings = file.as_ref().map_or_default(|(document, _)| to_strings(&document.warnings));
         let workflow = file.as_ref().is_ok_and(|(_, workflows)| !workflows.is_empty()).then_some(WORKFLOW_PROFILE);
         Draft {
             process: process.name.clone(),

@@ -289,7 +289,7 @@ fn later_steps(catalog: &GroupState, org: &str, entries: &[Entry]) -> Result<BTr
         moved().filter_map(|it| Some((&it.process, it.version, it.from.group.as_ref()?))).collect();
     let mut warnings = BTreeSet::new();
     for (process, version, group) in versions {
-        let roles = read::version(catalog, org, process, version)?.map(|row| row.roles).unwrap_or_default();
+        let roles = read::version(catalog, org, process, version)?.map_or_default(|row| row.roles);
         for (role, _) in roles.iter().filter(|(_, bound)| *bound == group) {
             warnings.insert(format!(
                 "Later steps of the role {role} in version {version} of {process} still go to {group}, unless you bind the role to \

@@ -33,7 +33,7 @@ impl Operations {
             backup_end: row.backup_end.map(|at| at.to_string()),
             copy_sends_to: row.copy.map(Vec::from_iter),
             protections: row.keeps_protections,
-            stores: stores.map(|stores| stores.urls.clone()).unwrap_or_default(),
+            stores: stores.map_or_default(|stores| stores.urls.clone()),
             counts: row.counts.into_iter().map(|(kind, count)| (kind.name().to_owned(), count)).collect(),
             items: held::items(&catalog)?.into_iter().map(|(number, item)| entry(number, item)).collect(),
             problems: row.problems.into_iter().chain(later).collect(),

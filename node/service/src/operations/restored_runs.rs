@@ -40,7 +40,7 @@ impl Operations {
         if !dry_run {
             self.reserve_change(caller, id).await?;
         }
-        let note = Some(note.trim()).filter(|_| !dry_run);
+        let note = (!dry_run).then_some(note.trim());
         let results = stream::iter(runs).map(|run| async move {
             let error = self.confirm_run(caller, id, &run, note).await.err().map(ErrorDetails::from);
             ConfirmedRun { run, error }

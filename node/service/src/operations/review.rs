@@ -68,8 +68,7 @@ impl Operations {
             let Some((last, _)) = heads.last() else { return Ok(AccessReview { items, notes }) };
             after = Some(last.clone());
             for (process, head) in heads.into_iter().filter(|(process, _)| caller.covers(process)) {
-                let access =
-                    bindings::rules(&catalog, &who.org, &process)?.map(|row| row.rules.access).unwrap_or_default();
+                let access = bindings::rules(&catalog, &who.org, &process)?.map_or_default(|row| row.rules.access);
                 let general = [
                     ("manage", rights::manage(&who, &access)),
                     ("start", rights::start(&who, &process, &access)),

@@ -87,7 +87,7 @@ impl Operations {
         let runs = runs.into_iter().map(|run| {
             let result = results.iter().find(|result| result.run.to_string() == run);
             let item = |number: &u32| result.map(|r| WorkItemId { run: r.run, number: *number }.to_string());
-            let items = result.map(|result| result.items.iter().filter_map(item).collect()).unwrap_or_default();
+            let items = result.map_or_default(|result| result.items.iter().filter_map(item).collect());
             let refused = result.map_or(Some(ReminderRefusal::NoSuchRun), |result| result.refused);
             RunReminder { run, items, reason: refused.map(|refused| reason(refused).to_owned()) }
         });

@@ -126,7 +126,7 @@ impl Operations {
             name: row.id.name.clone(),
             cron: row.cron.clone(),
             zone: row.zone.clone(),
-            description: times.as_ref().map(CronSchedule::describe).unwrap_or_default(),
+            description: times.as_ref().map_or_default(CronSchedule::describe),
             state: PlannedSchedule::new(row).state(now).name().to_owned(),
             next,
             history,

@@ -31,7 +31,7 @@ impl Operations {
         let mut items = Vec::new();
         for (process, head) in heads.into_iter().take(limit) {
             let latest = read::version(&catalog, &caller.org, &process, head.latest)?;
-            let systems = latest.map(|latest| latest.process.systems).unwrap_or_default();
+            let systems = latest.map_or_default(|latest| latest.process.systems);
             items.push(ProcessItem { process, latest_version: head.latest, retired: head.retired, systems });
         }
         Ok(ProcessPage { items, next })
@@ -166,7 +166,7 @@ pub(super) fn unapproved_writes_of(
     version: u32,
 ) -> Result<Vec<String>, OperationError> {
     let row = read::version(catalog, org, process, version)?.ok_or_else(|| no_version(process, version))?;
-    let controls = bindings::rules(catalog, org, process)?.map(|row| row.rules.controls).unwrap_or_default();
+    let controls = bindings::rules(catalog, org, process)?.map_or_default(|row| row.rules.controls);
     Ok(unapproved_writes(&row.process, &controls))
 }
 

@@ -67,7 +67,7 @@ pub fn published_rules(groups: &dyn Groups, org: &str, process: &str) -> Result<
     if read::head(&catalog, org, process)?.is_none() {
         return Ok(Controls::default());
     }
-    Ok(bindings::rules(&catalog, org, process)?.map(|row| row.rules.controls).unwrap_or_default())
+    Ok(bindings::rules(&catalog, org, process)?.map_or_default(|row| row.rules.controls))
 }
 
 /// Plays the moves up to the first one that is refused. The clock starts at `now`, unless the first move says otherwise.

@@ -284,6 +284,6 @@ fn evidence(kind: EvidenceKind, reference: &str) -> Evidence {
 }
 
 fn sentence(turn: &Turn, verb: &str, note: Option<&str>) -> String {
-    let note = note.map(|note| format!(" Note: “{note}”")).unwrap_or_default();
+    let note = note.map_or_default(|note| format!(" Note: “{note}”"));
     format!("{} {verb} {}.{note}", turn.who, title(turn.step.as_deref().unwrap_or_default()))
 }

@@ -85,7 +85,7 @@ fn working(process: &Process, step: &Step, item: Option<&WorkItem>) -> Turn {
         routes.map(|r| TurnRoute { to: process.target_name(r.to).to_owned(), when: r.when.clone() }).collect();
     // The work of a person on an escalated step is not checked (ESC-COMPLETE).
     let check = work.check.as_ref().filter(|_| !item.is_some_and(WorkItem::is_escalated));
-    turn.verdicts = check.map(verdicts::possible).unwrap_or_default();
+    turn.verdicts = check.map_or_default(verdicts::possible);
     turn
 }
 

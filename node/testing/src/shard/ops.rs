@@ -341,7 +341,7 @@ impl Driver {
             (false, true) => r#"{"owner":"rita@example.com"}"#,
             (false, false) => r#"{"n":1.50}"#,
         };
-        let routes = step.work().map(|w| w.next.routes()).unwrap_or_default();
+        let routes = step.work().map_or_default(|w| w.next.routes());
         let next = pick(routes, work.route).map(|r| process.target_name(r.to).to_owned());
         let next = if fault == 2 { Some("done".to_owned()) } else { next };
         let fact = if fault == 1 { FileCheck::Missing } else { FileCheck::Verified([7; 32]) };

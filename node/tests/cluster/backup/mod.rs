@@ -122,7 +122,7 @@ async fn time_between_writes() -> String {
 
 /// Starts runs on all nodes in turn, until the task is aborted.
 async fn start_runs(name: usize, agent: Client, answered: Arc<Mutex<Vec<Answered>>>) {
-    for number in 0.. {
+    for number in 0..usize::MAX {
         let request = format!("load-{name}-{number}");
         let arguments = json!({ "process": "wait", "inputs": { "n": 1 }, "requestId": request });
         let (started, _) = agent.starting_at(number).call_with_retries("start_run", &arguments, || false).await;

@@ -55,8 +55,7 @@ impl Approval {
         let found = web.api.actions(&visitor.caller, ActionsOf { run: id.run, item: Some(id.number) }).await;
         let allowed = found
             .as_ref()
-            .map(|actions| Allowed::of(actions, &FormatWithNames(&visitor.clock, &|id| names.of(id))))
-            .unwrap_or_default();
+            .map_or_default(|actions| Allowed::of(actions, &FormatWithNames(&visitor.clock, &|id| names.of(id))));
         Self {
             is_incomplete: found.is_err() || allowed.too_large.is_some(),
             reasons: allowed.reasons(&standing.needed_because),

@@ -88,10 +88,10 @@ fn redone_after(reader: &Reader, at: &str) -> Vec<StepChanges> {
 }
 
 fn compare(reader: &Reader, step: &Step, before: Option<&view::Record>, now: Option<&view::Record>) -> StepChanges {
-    let now = now.map(|record| rows(reader, step, record, before)).unwrap_or_default();
-    let before = before.map(|record| rows(reader, step, record, None)).unwrap_or_default();
+    let now = now.map_or_default(|record| rows(reader, step, record, before));
+    let before = before.map_or_default(|record| rows(reader, step, record, None));
     let value = |rows: &[(String, String)], label: &str| {
-        rows.iter().find(|(known, _)| known == label).map(|(_, text)| text.clone()).unwrap_or_default()
+        rows.iter().find(|(known, _)| known == label).map_or_default(|(_, text)| text.clone())
     };
     let mut labels: Vec<&String> = now.iter().map(|(label, _)| label).collect();
     labels.extend(before.iter().map(|(label, _)| label).filter(|label| !now.iter().any(|(known, _)| known == *label)));
@@ -110,7 +110,7 @@ fn file_label(reader: &Reader, file: &view::Evidence, earlier: Option<&view::Rec
 
 fn rows(reader: &Reader, step: &Step, record: &view::Record, earlier: Option<&view::Record>) -> Vec<(String, String)> {
     let files: Vec<_> = record.evidence().iter().map(|item| file_label(reader, item, earlier)).collect();
-    let declared = step.work().map(|work| work.output.clone()).unwrap_or_default();
+    let declared = step.work().map_or_default(|work| work.output.clone());
     let mut rows: Vec<_> =
         reader.data(&declared, &record.output()).into_iter().map(|datum| (datum.label, datum.text)).collect();
     let questions = record.check.get().into_iter().flat_map(|check| check.questions);
@@ -119,9 +119,9 @@ fn rows(reader: &Reader, step: &Step, record: &view::Record, earlier: Option<&vi
     let others = [
         ("Evidence", files.join("\n")),
         ("Check", verdicts.join("\n")),
-        ("Decision", record.decision.as_str().map(title).unwrap_or_default()),
+        ("Decision", record.decision.as_str().map_or_default(title)),
         ("In words", if matches!(step.kind, StepKind::Agent(_)) { plain(words) } else { words.to_owned() }),
-        ("Route", record.next.as_deref().map(|next| reader.clock.titles.step(next)).unwrap_or_default()),
+        ("Route", record.next.as_deref().map_or_default(|next| reader.clock.titles.step(next))),
     ];
     rows.extend(others.into_iter().filter(|(_, text)| !text.is_empty()).map(|(label, text)| (label.to_owned(), text)));
     rows

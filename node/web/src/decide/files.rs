@@ -33,7 +33,7 @@ pub(super) async fn get(
         Some((_, url)) => url,
         None => web.api.comment_file_url(&visitor.caller, run.id()?, &file).await?.ok_or_else(not_found)?,
     };
-    let query = url.split_once('?').map(|(_, query)| query.to_owned()).unwrap_or_default();
+    let query = url.split_once('?').map_or_default(|(_, query)| query.to_owned());
     match web.api.file(&file, &query).await {
         Ok(file) => Ok(show(download_unless_readable(file).await, bodies.stall_timeout)),
         Err(FileError::Unavailable(reason)) => Err(quorate_service::api::envelope::retry(&reason).into()),

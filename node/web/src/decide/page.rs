@@ -169,7 +169,7 @@ impl Page {
         let mut story = Story::new(&run.view, &changes, Wording { name: &|who| run.who(&names, who), time: clock });
         story.shorten();
         let guide = Guide::for_decision(visitor, &run.view, &story);
-        let said = proposal.as_ref().map(|_| quotes::take(&mut story, &approval, visitor)).unwrap_or_default();
+        let said = proposal.as_ref().map_or_default(|_| quotes::take(&mut story, &approval, visitor));
         held::omit_fixed_sentences(&mut story, run);
         let mut cited = cited_files(&story);
         let uploaded: Vec<_> = posted.all("uploaded").iter().filter_map(|file| file.parse().ok()).collect();
@@ -200,7 +200,7 @@ impl Page {
             process: run.titles.process(&run.version.process.name),
             version: run.view.run.version,
             done,
-            changes: posted.one("seen").map(|seen| since(&reader, seen)).unwrap_or_default(),
+            changes: posted.one("seen").map_or_default(|seen| since(&reader, seen)),
             message: draft.message,
             issues,
             is_test: run.view.run.mode == "test",
@@ -213,7 +213,7 @@ impl Page {
             proposal,
             quotes: said.quotes,
             actions,
-            numbers: cases.get(&id).map(|case| first_numbers(case, &run.titles, clock.locale)).unwrap_or_default(),
+            numbers: cases.get(&id).map_or_default(|case| first_numbers(case, &run.titles, clock.locale)),
             waits_for: standing.asked.as_deref().map(|who| names.of(who)),
             address: list.add_to(&format!("/runs/{id}/items/{}", item.view.id), ""),
             list: list.address(),

@@ -108,7 +108,7 @@ fn side_effect(run: &Run, actions: &Actions) -> Option<String> {
 fn after_approval(run: &Run, item: &Item, actions: &Actions) -> Consequence {
     let process = &run.version.process;
     let next = run.step(item).next_targets().first().and_then(|target| process.steps.get(target.step()?));
-    let name = after(process, &run.titles, item.step, "approved").map(|then| then.name).unwrap_or_default();
+    let name = after(process, &run.titles, item.step, "approved").map_or_default(|then| then.name);
     let is_made_next = next.is_some_and(|next| open_actions(actions).any(|action| action.made_in == next.id));
     let text = match next.map(|next| &next.kind) {
         Some(StepKind::Approve { .. }) => "Nothing runs yet. Next to approve:",

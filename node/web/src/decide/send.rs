@@ -101,7 +101,7 @@ pub(crate) async fn receive(
 /// the id of the run, if that is valid, so that the file goes to the run's shard.
 fn upload(run: &str, request: &str, name: &str, content_type: &str, content: &[u8]) -> String {
     let file = Upload { name, content_type, content };
-    let prefix = run.parse::<RunId>().map(|run| format!("{run}:")).unwrap_or_default();
+    let prefix = run.parse::<RunId>().map_or_default(|run| format!("{run}:"));
     file.arguments(&(prefix + &file.request_id(request)))
 }
 
@@ -191,7 +191,7 @@ fn arguments(run: &str, item: &Item, posted: &FormData, clock: &Clock) -> Object
     arguments.set("runId", run).set("workItemId", item.view.id.as_str());
     arguments.set("snapshot", posted.one("snapshot").unwrap_or_default());
     arguments.set("decision", decision(posted).unwrap_or_default());
-    arguments.set("requestId", posted.filled("request").map(|id| format!("{run}:{id}")).unwrap_or_default());
+    arguments.set("requestId", posted.filled("request").map_or_default(|id| format!("{run}:{id}")));
     if decision(posted) != Some("completed") {
         set_if_filled(&mut arguments, "note", note(posted));
         return arguments;

@@ -11,7 +11,7 @@ use crate::time::Clock;
 pub(super) fn start_form(run: &Run, item: &Item, clock: &Clock, follows_decision: bool) -> FormData {
     let history = run.view.data.step(&item.view.step_id).filter(|_| !item.view.is_escalated());
     let earlier = item.view.candidate().or_else(|| history?.history.last());
-    let mut posted = earlier.map(|record| filled(item, record, clock)).unwrap_or_default();
+    let mut posted = earlier.map_or_default(|record| filled(item, record, clock));
     if let Some(candidate) = item.view.candidate() {
         for (name, text) in [("next", &candidate.next), ("reason", &candidate.reason)] {
             posted.add(name.to_owned(), text.clone().unwrap_or_default());

@@ -33,7 +33,7 @@ pub(super) async fn changes(
     Query(shown): Query<Shown>,
     stopping: Option<Extension<Stopping>>,
 ) -> Result<Response, PageError> {
-    let stopping = stopping.map(|Extension(stopping)| stopping).unwrap_or_default();
+    let stopping = stopping.map_or_default(|Extension(stopping)| stopping);
     let subscription = web.api.subscribe(&visitor.caller, [format!("run://{run}")].into()).await?;
     let end = Instant::now() + WAIT_MAX;
     let state = loop {

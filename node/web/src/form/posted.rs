@@ -20,7 +20,7 @@ impl FormData {
     }
 
     pub(crate) fn all(&self, name: &str) -> &[String] {
-        self.0.get(name).map(Vec::as_slice).unwrap_or_default()
+        self.0.get(name).map_or_default(Vec::as_slice)
     }
 
     pub(crate) fn one(&self, name: &str) -> Option<&str> {

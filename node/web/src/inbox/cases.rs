@@ -90,7 +90,7 @@ impl Cases {
 
     pub(super) fn numbers(&self, item: &InboxItem, titles: &Titles, locale: Locale) -> Vec<Number> {
         let case = self.of(item).filter(|_| !self.allowed.contains_key(&item.id));
-        case.map(|case| first_numbers(case, titles, locale)).unwrap_or_default()
+        case.map_or_default(|case| first_numbers(case, titles, locale))
     }
 
     /// Returns the amount by which “Largest first” sorts an item.

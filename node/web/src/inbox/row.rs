@@ -155,7 +155,7 @@ impl Context<'_> {
             let urgency = urgency(items.first()?);
             Some(Part {
                 title: urgency.map_or(order.name(), Urgency::title),
-                note: urgency.map(|urgency| urgency.note(self.clock)).unwrap_or_default(),
+                note: urgency.map_or_default(|urgency| urgency.note(self.clock)),
                 rows: items.iter().map(|item| self.row(item)).collect(),
             })
         };

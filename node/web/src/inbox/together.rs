@@ -55,8 +55,7 @@ pub(super) fn offers(
     }
     let mut offers = Vec::new();
     for ((process, step), count) in counts.into_iter().filter(|(_, count)| *count > 1) {
-        let controls =
-            bindings::rules(catalog, &visitor.caller.org, process)?.map(|row| row.rules.controls).unwrap_or_default();
+        let controls = bindings::rules(catalog, &visitor.caller.org, process)?.map_or_default(|row| row.rules.controls);
         if !controls.one_by_one.contains(step) {
             let title = format!("{} · {}", controls.titles.step(step), controls.titles.process(process));
             offers.push(BatchLink {

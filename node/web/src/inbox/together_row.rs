@@ -97,7 +97,7 @@ impl Row {
 
     /// `actions` must have been read after the run, so that they are not older than the snapshot. `None` if they are not known.
     pub(super) fn add_actions(&mut self, actions: Option<&Actions>, clock: &Clock) {
-        let allowed = actions.map(|actions| Allowed::of(actions, clock)).unwrap_or_default();
+        let allowed = actions.map_or_default(|actions| Allowed::of(actions, clock));
         let reasons = allowed.reasons(&self.needed_because);
         if !reasons.is_empty() {
             self.cells.push(("Why it needs you".to_owned(), reasons.join(" ")));
@@ -133,7 +133,7 @@ fn data(run: &Run, clock: &Clock) -> (Vec<(String, String)>, Sums) {
     for (step, declared, values) in [(None, &run.version.process.inputs, &inputs)].into_iter().chain(outputs) {
         let title = step.map(|step| clock.titles.step(step));
         sums.add(&Sums::of_data(title.as_deref().unwrap_or_default(), values, clock));
-        let source = title.map(|title| format!(" ({title})")).unwrap_or_default();
+        let source = title.map_or_default(|title| format!(" ({title})"));
         for (name, value) in shown::as_declared(declared, values).iter() {
             let file = run.view.input_files.get(name).filter(|_| step.is_none()).map(|file| file.name.clone());
             let mut label = clock.titles.field(name) + &source;

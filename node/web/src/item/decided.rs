@@ -100,7 +100,7 @@ impl ClosedWorkItem {
             .process
             .step_index(self.0.step.as_str())
             .and_then(|step| after(&run.version.process, &run.titles, step, self.0.what.as_str()));
-        (act, then.map(|then| then.to_string()).unwrap_or_default())
+        (act, then.map_or_default(|then| then.to_string()))
     }
 }
 
@@ -172,7 +172,7 @@ pub(crate) async fn page(
         act,
         what: run.name(),
         step: run.titles.step(&closed.0.step),
-        when: at.map(|at| visitor.clock.exact(at).text).unwrap_or_default(),
+        when: at.map_or_default(|at| visitor.clock.exact(at).text),
         then,
         note: closed.0.note.clone().unwrap_or_default(),
         unused_note: unused_note.map(str::to_owned),

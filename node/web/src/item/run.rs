@@ -44,7 +44,7 @@ impl Run {
         let version = version.map_err(|error| PageError::internal(&error.to_string()))?;
         let version = version.ok_or_else(|| retry("this node does not know the process of this run yet"))?;
         let rules = bindings::rules(&catalog, &caller.org, &view.run.process)?;
-        Ok(Self { view, version, titles: rules.map(|row| row.rules.controls.titles).unwrap_or_default() })
+        Ok(Self { view, version, titles: rules.map_or_default(|row| row.rules.controls.titles) })
     }
 
     pub(crate) fn id(&self) -> Result<RunId, PageError> {

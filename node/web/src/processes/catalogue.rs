@@ -140,7 +140,7 @@ fn page(catalog: &dyn Read, visitor: &Visitor, filter: &Filter) -> Result<(Vec<I
         let Some((last, _)) = heads.last() else { return Ok((items, None)) };
         after = Some(last.clone());
         for (name, head) in heads {
-            let rules = bindings::rules(catalog, org, &name)?.map(|row| row.rules).unwrap_or_default();
+            let rules = bindings::rules(catalog, org, &name)?.map_or_default(|row| row.rules);
             let title = rules.controls.titles.process(&name);
             let matches = name.contains(&wanted) || fold(&title).contains(&fold(filter.q.trim()));
             if !matches || (head.retired && !visitor.inspects(&name)) {

@@ -82,7 +82,7 @@ impl Changes {
                 self.add(new.trim_end_matches('.'), old.trim_end_matches('.'));
             }
         }
-        let output = |step: &Step| step.work().map(|work| work.output.clone()).unwrap_or_default();
+        let output = |step: &Step| step.work().map_or_default(|work| work.output.clone());
         self.fields("to complete it", &output(old_step), &output(new_step));
         let attached = |step: &Step| evidence(step.work()?.evidence.as_deref()?);
         self.value("attached", attached(old_step), attached(new_step));

@@ -86,7 +86,7 @@ async fn page(
         Some(form) => (chosen(form), form.get("escalations").cloned()),
         None => (file.roles, file.escalations),
     };
-    let mut issues = error.as_mut().map(|error| std::mem::take(&mut error.issues)).unwrap_or_default();
+    let mut issues = error.as_mut().map_or_default(|error| std::mem::take(&mut error.issues));
     let controls = &file.bindings.rules.controls;
     let titles = &controls.titles;
     let writes = writing_tools(process, controls, visitor);
@@ -104,12 +104,9 @@ async fn page(
         roles,
         escalations: escalations.unwrap_or_default(),
         needs_person: process.initiator_step().is_some(),
-        changes: latest
-            .as_ref()
-            .map(|latest| {
-                [compare(&latest.process, process), compare_workflows(process, &source, &row.draft.source)].concat()
-            })
-            .unwrap_or_default(),
+        changes: latest.as_ref().map_or_default(|latest| {
+            [compare(&latest.process, process), compare_workflows(process, &source, &row.draft.source)].concat()
+        }),
         lines: if latest.is_some() { difference(&source, &row.draft.source) } else { Vec::new() },
         maps: Maps::new(process, None, controls, titles, Some(&writes)),
         writes,

@@ -270,7 +270,7 @@ fn findings(text: &str, issues: &[Issue]) -> Vec<Finding> {
     let lines: Vec<&str> = text.lines().collect();
     let finding = |issue: &Issue| {
         let line = issue.line.and_then(|number| lines.get(number.checked_sub(1)?));
-        let quoted = line.map(|line| truncate_for_issue(line.trim()).into_owned()).unwrap_or_default();
+        let quoted = line.map_or_default(|line| truncate_for_issue(line.trim()).into_owned());
         // The line says more than a path such as `steps[3].due`.
         let key = issue.path.rsplit('.').next().filter(|_| line.is_some()).unwrap_or(&issue.path);
         let text = if key == "frontmatter" { issue.message.clone() } else { format!("{key}: {}", issue.message) };

@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     fn shown(lines: &[Line]) -> Vec<String> {
-        let number = |line: &Line| line.number.map(|number| number.to_string()).unwrap_or_default();
+        let number = |line: &Line| line.number.map_or_default(|number| number.to_string());
         lines.iter().map(|line| format!("{}{}|{}", line.class, number(line), line.text)).collect()
     }
 

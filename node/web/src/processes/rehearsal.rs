@@ -125,7 +125,7 @@ pub(super) fn play(
         refusal,
         turn: turn.map(|turn| TurnForm::new(turn, (visitor, typed), &issues, values)),
         others: others.map(|id| (id.to_owned(), title(id))).collect(),
-        data: state.run.as_ref().map(|(view, _)| data(&view.data, clock)).unwrap_or_default(),
+        data: state.run.as_ref().map_or_default(|(view, _)| data(&view.data, clock)),
     };
     Ok(PlayedRehearsal {
         moves: serde_json::to_string(&moves).map_err(|error| Fatal(error.to_string()))?,
@@ -189,7 +189,7 @@ impl TurnForm {
 
 fn choices(turn: &Turn, typed: &FormData, values: Values<'_>) -> Vec<ChoiceField> {
     let routes = turn.routes.iter().map(|route| {
-        let when = route.when.as_ref().map(|when| format!(": {}", values.plain(when))).unwrap_or_default();
+        let when = route.when.as_ref().map_or_default(|when| format!(": {}", values.plain(when)));
         (route.to.clone(), format!("{}{when}", title(&route.to)))
     });
     let verdicts = turn.verdicts.iter().map(|verdict| (verdict.as_str().to_owned(), title(verdict.as_str())));

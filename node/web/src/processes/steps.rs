@@ -66,8 +66,8 @@ fn step_text(process: &Process, titles: &Titles, workflows: &Workflows, index: u
         is_approval: step.kind_name() == "approve",
         due: due(step).map(words::span),
         server_does: server_does(process, titles, step),
-        instructions: step.text().map(|text| prose(text, 4)).unwrap_or_default(),
-        fields: work.map(|work| fields(&work.output, titles)).unwrap_or_default(),
+        instructions: step.text().map_or_default(|text| prose(text, 4)),
+        fields: work.map_or_default(|work| fields(&work.output, titles)),
         evidence: work.and_then(|work| words::evidence(work.evidence.as_deref()?)),
         questions: questions(step),
         workflow: workflows.get(&step.id).map(WorkflowText::new),
@@ -81,7 +81,7 @@ pub(super) fn due(step: &Step) -> Option<Span> {
 
 pub(super) fn questions(step: &Step) -> Vec<String> {
     let check = step.work().and_then(|work| work.check.as_ref());
-    check.map(|check| check.questions.iter().map(|question| question.ask.clone()).collect()).unwrap_or_default()
+    check.map_or_default(|check| check.questions.iter().map(|question| question.ask.clone()).collect())
 }
 
 /// A sentence for the steps that the server does itself.
@@ -99,7 +99,7 @@ pub(super) fn server_does(process: &Process, titles: &Titles, step: &Step) -> St
 pub(super) fn fields(fields: &Fields, titles: &Titles) -> Vec<FieldText> {
     let description = |name: &str| {
         let declaration = fields.source.as_ref().and_then(|source| source.get(name));
-        declaration.map(|field| FieldSpec::parse(field).help).unwrap_or_default()
+        declaration.map_or_default(|field| FieldSpec::parse(field).help)
     };
     let text = |field: &agentprocess::Field| FieldText {
         name: field.name.clone(),

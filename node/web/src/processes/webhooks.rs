@@ -29,7 +29,7 @@ struct WebhooksPage<'a> {
 
 impl WebhooksPage<'_> {
     fn time(&self, at: &str) -> String {
-        Timestamp::parse(at).map(|at| self.clock.exact(at).text).unwrap_or_default()
+        Timestamp::parse(at).map_or_default(|at| self.clock.exact(at).text)
     }
 }
 

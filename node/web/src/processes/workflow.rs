@@ -21,9 +21,9 @@ impl WorkflowText {
         let (name, steps) = (settings.remove("name"), settings.remove("steps"));
         let steps = steps.iter().filter_map(Value::as_object).flat_map(Object::iter);
         Self {
-            name: name.as_ref().map(text).unwrap_or_default(),
+            name: name.as_ref().map_or_default(text),
             settings: lines(&settings),
-            steps: steps.map(|(id, step)| (id.to_owned(), step.as_object().map(lines).unwrap_or_default())).collect(),
+            steps: steps.map(|(id, step)| (id.to_owned(), step.as_object().map_or_default(lines))).collect(),
         }
     }
 }

@@ -93,7 +93,7 @@ async fn changes(
     stopping: Option<Extension<Stopping>>,
 ) -> Result<Response, PageError> {
     let id: RunId = run.parse().map_err(|_| run_not_found())?;
-    let stopping = stopping.map(|Extension(stopping)| stopping).unwrap_or_default();
+    let stopping = stopping.map_or_default(|Extension(stopping)| stopping);
     let subscription = web.api.subscribe(&visitor.caller, [format!("run://{id}")].into()).await?;
     let end = Instant::now() + WAIT_MAX;
     let changed = 'wait: loop {

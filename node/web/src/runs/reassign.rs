@@ -68,7 +68,7 @@ impl Row {
         let name = item
             .process
             .map_or_else(|| item.item.clone(), |process| run_name(item.subject.as_ref(), &process, &titles));
-        let before = item.assigned_before.as_ref().map(|before| names.of(before.name())).unwrap_or_default();
+        let before = item.assigned_before.as_ref().map_or_default(|before| names.of(before.name()));
         let step = format!("{}, from {before}", titles.step(&item.step.unwrap_or_default()));
         let text = match item.error {
             Some(error) if error.code == "retry" => "The server did not answer in time. Try it again.".to_owned(),
@@ -105,7 +105,7 @@ impl ReassignPage {
     ) -> Result<Self, PageError> {
         let to = Controls::new(web, visitor, form, issues).await;
         let names = &web.names(&visitor.caller.org).await;
-        let to_name = result.as_ref().map(|result| names.of(result.to.name())).unwrap_or_default();
+        let to_name = result.as_ref().map_or_default(|result| names.of(result.to.name()));
         let leaver = form.filled("person").or(form.filled("leaver")).filter(|_| visitor.caller.operator);
         let outcome = result.map(|Reassignment { items, dry_run, warnings, .. }| {
             let (good, bad): (Vec<_>, Vec<_>) = items.into_iter().partition(|item| item.error.is_none());

@@ -115,7 +115,7 @@ async fn show(
     let actions = web.api.actions_of_several(&visitor.caller, &wanted, ACTION_BYTES_MAX).await?;
     let row = |item: RestoredRun| {
         let own = of_run(&item).and_then(|of| actions.get(&of));
-        Row::new(item, own.map(|own| Allowed::of_run(own, &visitor.clock).summary()).unwrap_or_default(), &names)
+        Row::new(item, own.map_or_default(|own| Allowed::of_run(own, &visitor.clock).summary()), &names)
     };
     Ok(html(&RestoredPage {
         frame: visitor.frame("After a restore", Section::Runs),

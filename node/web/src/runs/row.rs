@@ -62,7 +62,7 @@ impl Row {
             steps: run.open.iter().map(|step| titles.step(&step.id)).collect::<Vec<_>>().join(", "),
             possibly_twice: run.possibly_twice.iter().map(|step| titles.step(step)).collect::<Vec<_>>().join(", "),
             who: who.collect(),
-            numbers: case.map(|case| first_numbers(case, &titles, clock.locale)).unwrap_or_default(),
+            numbers: case.map_or_default(|case| first_numbers(case, &titles, clock.locale)),
             requester: names.of(&run.started_by),
             due: due.map(moment),
             started: moment(&run.started_at),

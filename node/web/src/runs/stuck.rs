@@ -128,7 +128,7 @@ impl Row {
         Self {
             name: name(&run, &names.titles(&run.process)),
             step: names.titles(&run.process).process(&run.process),
-            reason: request.map(|request| format!("{requester}: “{}”", request.reason)).unwrap_or_default(),
+            reason: request.map_or_default(|request| format!("{requester}: “{}”", request.reason)),
             since: clock.moment(
                 Timestamp::parse(request.map_or(since.as_str(), |request| request.at.as_str())).unwrap_or_default(),
             ),

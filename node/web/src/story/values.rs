@@ -63,7 +63,7 @@ impl Reader<'_> {
     pub(crate) fn data(&self, declared: &Fields, values: &Object) -> Vec<LabeledValue> {
         let source = declared.source.clone().unwrap_or_default();
         let datum = |(name, value): (&str, &Value)| {
-            let help = source.get(name).map(|source| FieldSpec::parse(source).help).unwrap_or_default();
+            let help = source.get(name).map_or_default(|source| FieldSpec::parse(source).help);
             let is_person =
                 declared.declared.iter().any(|field| field.name == name && field.schema.kind == FieldType::Person);
             let person = value.as_str().filter(|_| is_person).map(|person| self.names.of(person));
@@ -123,7 +123,7 @@ impl Reader<'_> {
             Evidence {
                 reference: reference.to_owned(),
                 name: self.evidence_name(item),
-                size: info.map(size).unwrap_or_default(),
+                size: info.map_or_default(size),
                 sha256: item.sha256.clone(),
                 address,
                 is_file: item.is_file(),

@@ -96,7 +96,7 @@ struct Page {
 
 impl Page {
     fn location(&self) -> &str {
-        self.headers.get(header::LOCATION).map(|location| location.to_str().unwrap()).unwrap_or_default()
+        self.headers.get(header::LOCATION).map_or_default(|location| location.to_str().unwrap())
     }
 }
 

@@ -156,9 +156,8 @@ fn damaged_processes_do_not_panic() {
         let mut random = Random(seed);
         let mut process = read(&generate::process(seed, 30));
         let count = process.steps.len();
-        for index in 0..count {
+        for step in &mut process.steps {
             let (to, other) = (random.below(count + 3), random.below(count + 3));
-            let step = &mut process.steps[index];
             if let Some(branch) = &mut step.branch {
                 (branch.parallel, branch.entry) = (to, other);
             }

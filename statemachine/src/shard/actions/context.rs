@@ -44,11 +44,11 @@ pub(super) struct RecordedAmendment {
 
 impl Context {
     pub(crate) fn of(facts: Facts<'_>) -> Result<Self, Fatal> {
-        Ok(facts.row(&Key::ActionContext { run: facts.head.run })?.map(|Named(context)| context).unwrap_or_default())
+        Ok(facts.row(&Key::ActionContext { run: facts.head.run })?.map_or_default(|Named(context)| context))
     }
 
     pub(crate) fn stored(store: &dyn Read, run: RunId) -> Result<Self, Fatal> {
-        Ok(read::row(store, &Key::ActionContext { run })?.map(|Named(context)| context).unwrap_or_default())
+        Ok(read::row(store, &Key::ActionContext { run })?.map_or_default(|Named(context)| context))
     }
 
     pub(super) fn store(&self, change: &mut Change) {

@@ -12,9 +12,7 @@ use crate::store::Fatal;
 pub(super) fn approved_actions(facts: Facts<'_>, plan: &Plan, approval: &str) -> Result<Vec<u32>, Fatal> {
     let Some(step) = facts.process.step_index(approval) else { return Ok(Vec::new()) };
     match plan.items_of(step).next() {
-        Some(item) if facts.counts(step)? => {
-            Ok(plan.shown(facts.journal, item)?.map(|it| it.actions).unwrap_or_default())
-        }
+        Some(item) if facts.counts(step)? => Ok(plan.shown(facts.journal, item)?.map_or_default(|it| it.actions)),
         Some(_) | None => Ok(Vec::new()),
     }
 }

@@ -157,7 +157,7 @@ impl<'a> View<'a> {
             secret.extend(secrets::pointers(Some(present.action), None, &arguments));
         }
         secrets::mask(&mut arguments, &secret);
-        let show = rule.map(|rule| show_with_amount(rule, &arguments)).unwrap_or_default();
+        let show = rule.map_or_default(|rule| show_with_amount(rule, &arguments));
         let mut fields = Object::new();
         fields.set(ActionView::TOOL, call.tool).set(ActionView::ARGUMENTS, arguments).set(ActionView::SHOW, show);
         set_list(&mut fields, ActionView::SECRETS, texts(BTreeSet::from_iter(secret)));
@@ -254,7 +254,7 @@ impl<'a> View<'a> {
         if is_open {
             fields.set(Actions::CALLS, self.calls(&shown)?);
         }
-        let mut earlier = question.as_ref().map(Question::earlier_actions).unwrap_or_default();
+        let mut earlier = question.as_ref().map_or_default(Question::earlier_actions);
         earlier.retain(|number| !shown.actions.contains(number));
         set_list(&mut fields, Actions::MADE, self.actions(&earlier, None, None)?);
         Ok((shown.actions.len(), fields))
@@ -307,7 +307,7 @@ impl<'a> View<'a> {
         let mut all = Vec::new();
         for number in numbers {
             let action = Action::of(facts, *number)?;
-            let correctable = amendable.as_ref().map(|item| item.correctable(facts, &action)).unwrap_or_default();
+            let correctable = amendable.as_ref().map_or_default(|item| item.correctable(facts, &action));
             let Action { row, call, .. } = action;
             let [proposed_in, made_in] = [row.proposed_in, row.made_in].map(|it| &facts.process.steps[it as usize].id);
             let state = State::of(facts, &row)?;

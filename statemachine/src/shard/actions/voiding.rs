@@ -41,7 +41,7 @@ impl VoidedApprovals {
             } else {
                 continue;
             };
-            let shown = plan.shown(facts.journal, item)?.map(|shown| shown.actions).unwrap_or_default();
+            let shown = plan.shown(facts.journal, item)?.map_or_default(|shown| shown.actions);
             list.extend(shown.iter().any(|action| actions.contains(action)).then_some(step));
         }
         let undone = following(facts.process, given.iter().copied(), None);

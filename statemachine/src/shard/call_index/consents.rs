@@ -132,7 +132,7 @@ pub(super) fn named_approvals(rule: &RecordedRule) -> BTreeSet<&str> {
 
 fn approvals(change: &Change, step: u32, rule: Option<&RecordedRule>) -> Result<Vec<Consent>, Fatal> {
     let facts = Facts::of(change);
-    let mut ids = rule.map(named_approvals).unwrap_or_default();
+    let mut ids = rule.map_or_default(named_approvals);
     if rule.is_none_or(|rule| !rule.action.is_present()) {
         let gate = change.gates()?.get(&facts.process.steps[step as StepIndex].id);
         ids.extend(gate.into_iter().flatten().flat_map(Need::ids));

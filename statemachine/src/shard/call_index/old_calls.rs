@@ -59,7 +59,7 @@ pub(crate) fn list(change: &Change, writes: &mut WriteBatch) -> Result<usize, Fa
             past = if *number > latest.offset { None } else { latest.past(store, *number, 1)?.pop() };
             new.call = past.as_ref().unwrap_or(latest).get(*number).filter(|call| call.details.kind != CallKind::Read);
             let rule = rule.as_ref().map(RecordedRule::read_lenient);
-            let approvals = rule.as_ref().map(named_approvals).unwrap_or_default();
+            let approvals = rule.as_ref().map_or_default(named_approvals);
             let approvers = approvals.into_iter().filter_map(|id| last_approvers.get(id).cloned());
             new.consents = Consents::of_approvers(change, approvers.collect())?;
         }

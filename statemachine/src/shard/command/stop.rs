@@ -42,7 +42,7 @@ pub(super) fn decline(call: &Call, run: RunId, reason: &str) -> CommandResult {
     }
     let key = stop_key(&change.head);
     change.emit(Event::StopDeclined { reason: reason.to_owned() })?;
-    let requester = change.head.initiator.as_ref().map(Receivers::of).unwrap_or_default();
+    let requester = change.head.initiator.as_ref().map_or_default(Receivers::of);
     change.queue_notice_with("stop_declined", 0, requester, details(call, reason));
     let reply = Reply::Run(change.run_revision());
     let (mut writes, reply) = call.finish(change, reply)?;

@@ -93,7 +93,7 @@ pub fn runs_page(
     let newest = RunsKey { started: Timestamp(scope.before.0.saturating_add(margin)), run: LAST_RUN };
     let after = after.map_or(newest, |after| after.max(newest));
     // The counters of two versions differ only in the position of the step, so they have the same candidates.
-    let any_counters = filter.counters.values().next().map(Vec::as_slice).unwrap_or_default();
+    let any_counters = filter.counters.values().next().map_or_default(Vec::as_slice);
     let (places, more) = candidates(store, definitions, (scope, any_counters), after)?;
     let (mut page, mut rows) = (Page { rows: Vec::new(), more: None }, 0);
     for place in places {

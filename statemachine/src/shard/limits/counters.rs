@@ -155,7 +155,7 @@ pub(super) fn reserve(
     let used = counter.unwrap_or_default().used;
     let own = read::row::<UseRow>(store, &Key::CounterUse { id: id.clone() })?;
     let is_repeat = own.is_some_and(|own| own.amount >= *amount);
-    let others = used.minus(own.map(|own| own.amount).unwrap_or_default());
+    let others = used.minus(own.map_or_default(|own| own.amount));
     let fits = |total: Amount| at_most.is_none_or(|max| total <= max);
     if !is_repeat && !others.checked_add(*amount).is_some_and(fits) {
         if !is_exact {

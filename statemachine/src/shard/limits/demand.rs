@@ -85,7 +85,7 @@ impl<'a> BoundLimit<'a> {
             return amount.totals(&[arguments]).map_err(|doubt| format!("{} {doubt}", amount.at));
         }
         let code = |pointer| at(arguments, pointer).and_then(Value::as_str).unwrap_or_default().to_ascii_uppercase();
-        let currency = limit.currency.as_deref().map(code).unwrap_or_default();
+        let currency = limit.currency.as_deref().map_or_default(code);
         if !limit.at_most.contains_key(&currency) {
             return Err("it has no amount for this currency".to_owned());
         }

@@ -163,7 +163,7 @@ fn add_action<'a>(
 ) -> BTreeMap<&'a String, CounterLevel<'a>> {
     let mut fullest = BTreeMap::<_, CounterLevel<'a>>::new();
     for demand in &probe.demands {
-        let stored = counted.counters.get(&demand.counter).map(|full| full.used).unwrap_or_default();
+        let stored = counted.counters.get(&demand.counter).map_or_default(|full| full.used);
         let new = CounterLevel { demand, used: stored, total: stored, first_action: probe.action };
         let level = levels.entry(&demand.counter).or_insert(new);
         let total = level.total.checked_add(demand.amount).unwrap_or(Amount::MAX);

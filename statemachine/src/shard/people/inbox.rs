@@ -117,7 +117,7 @@ fn item(
 /// Returns the case-folded text in which a search looks for an item.
 fn searched_text(head: &Head, process: &Process, step: &Step, inputs: &Object) -> String {
     // A name such as “Invoice 17” begins with that of its field.
-    let field = subject(process, inputs).map(|(field, _)| field).unwrap_or_default();
+    let field = subject(process, inputs).map_or_default(|(field, _)| field);
     let requester = if let Some(Assigned::Person(address)) = &head.initiator { address.as_str() } else { "" };
     fold(&format!("{}\n{}\n{field}\n{requester}\n", process.name, step.id)) + &folded_inputs(inputs)
 }

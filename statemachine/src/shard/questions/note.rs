@@ -50,7 +50,7 @@ fn of_effects(stopped: u32, tool: &str, earlier: &EarlierEffects) -> Vec<String>
         }
         EarlierEffect::OtherCluster { at } => format!(
             "Another cluster, such as this one before a restore, was about to make a call with other arguments{}.",
-            at.map(|at| format!(" at {at}")).unwrap_or_default()
+            at.map_or_default(|at| format!(" at {at}"))
         ),
     };
     let mut lines = vec![format!("Action {stopped}, of {tool}, could repeat an earlier call.")];

@@ -131,6 +131,6 @@ impl LimitAcceptances {
 
     /// The names of the only one, if it needs two.
     pub(crate) fn first_person(&self) -> Vec<String> {
-        self.all.first().filter(|_| !self.is_enough).map(|approver| approver.names.clone()).unwrap_or_default()
+        self.all.first().filter(|_| !self.is_enough).map_or_default(|approver| approver.names.clone())
     }
 }

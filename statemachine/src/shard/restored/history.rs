@@ -86,8 +86,7 @@ impl History {
         let is_protection =
             matches!(event, Event::HoldSet { .. } | Event::HoldReleased { .. } | Event::ReaderRemoved { .. });
         let Some((what, step)) = audit::act(event).filter(|_| !is_protection) else { return };
-        let step =
-            step.and_then(|step| timeline::step_id(process, step)).map(|id| format!("{id}: ")).unwrap_or_default();
+        let step = step.and_then(|step| timeline::step_id(process, step)).map_or_default(|id| format!("{id}: "));
         let text = format!("{step}{} by {by}", what.as_str().replace('_', " "));
         self.acts.push(format!("{text} at {at}"));
         if is_decision(process, event) {

@@ -62,7 +62,7 @@ fn check_starts(writes: &[Write], runs: &[Value], expected: &Expected) -> Vec<St
 fn check_run(view: &Value, expected: &Expected) -> Vec<String> {
     let mut violations = Vec::new();
     let id = view["run"]["id"].as_str().unwrap_or_default();
-    let steps = view["steps"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let steps = view["steps"].as_array().map_or_default(Vec::as_slice);
     let state = |step: &str| steps.iter().find(|s| s["id"] == step).map_or(&Value::Null, |s| &s["state"]);
     let is_done = |step: &str| state(step) == "done";
     for (step, key) in [("first", "summary"), ("approve", "note"), ("second", "summary")] {

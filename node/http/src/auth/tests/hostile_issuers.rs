@@ -21,7 +21,7 @@ async fn start<A: Future<Output = ()> + Send>(
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/jwks", listener.local_addr().unwrap());
     tokio::spawn(async move {
-        for number in 0.. {
+        for number in 0..usize::MAX {
             let mut stream = listener.accept().await.unwrap().0;
             let _ = stream.read(&mut [0; 8192]).await.unwrap();
             answer(stream, number).await;

@@ -68,7 +68,7 @@ pub(super) async fn parts(headers: &HeaderMap, body: Bytes) -> Result<Vec<Part>,
         if parts.len() == PARTS_MAX {
             return Err(Failure::issue(format!("body: over {PARTS_MAX} parts")));
         }
-        let name = field.name().map(decode_name).unwrap_or_default();
+        let name = field.name().map_or_default(decode_name);
         refuse_encoded(field.headers())?;
         let file_name = encoded_file_name(field.headers()).or_else(|| field.file_name().map(decode_name));
         let content_type = field.content_type().unwrap_or(ANY_TYPE).to_owned();

@@ -114,7 +114,7 @@ impl Reader<'_> {
             return None;
         }
         let steps = self.action_steps(node, graph);
-        let proposed_in = steps.as_ref().map(|steps| steps.proposed_in.clone()).unwrap_or_default();
+        let proposed_in = steps.as_ref().map_or_default(|steps| steps.proposed_in.clone());
         let amount = self.amount(&node.get("amount"));
         let scope = Scope { proposers: &proposed_in, graph, amount: amount.as_ref() };
         let show = self.show(&node.get("show"), &scope);

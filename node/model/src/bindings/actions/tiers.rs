@@ -51,7 +51,7 @@ impl Reader<'_> {
         }
         for relation in RELATIONS.into_iter().filter(|relation| tier.has(relation.name())) {
             let operand = by_currency_json(&self.money(&tier.get(relation.name()), scope.amount)).into();
-            let pointer = scope.amount.map(|amount| amount.at.clone()).unwrap_or_default();
+            let pointer = scope.amount.map_or_default(|amount| amount.at.clone());
             checks.push(Check { pointer, relation, operand, from_text: false });
         }
         if (tier.has("above") || tier.has("at_least")) && (tier.has("below") || tier.has("at_most")) {

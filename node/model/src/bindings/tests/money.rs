@@ -202,6 +202,6 @@ fn a_tool_with_one_currency_shares_a_limit_with_one_that_has_several() {
     };
     let mut rules = file(500);
     set_threshold(&mut rules, "limits day JPY", "250").unwrap();
-    assert!(rules == file(250));
+    assert_eq!(rules, file(250));
     assert_eq!(crate::bindings::limit_usage(&rules, &[], &in_utc).len(), 2);
 }

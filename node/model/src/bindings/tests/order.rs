@@ -55,7 +55,7 @@ type Choices = [usize; PARTS.len()];
 
 fn generated(choices: Choices) -> Option<BindingsFile> {
     let text = PARTS.iter().zip(choices).fold(TEMPLATE.to_owned(), |text, ((place, values), choice)| {
-        text.replace(place, &choice.checked_sub(1).map(|index| format!("{},", values[index])).unwrap_or_default())
+        text.replace(place, &choice.checked_sub(1).map_or_default(|index| format!("{},", values[index])))
     });
     payment(&text).ok().map(|(file, _)| file)
 }

@@ -71,7 +71,7 @@ pub(super) fn fill(call: &mut Call, root: &Value, source: Source<'_>, format: An
         call: &mut *call,
         root,
         source,
-        rules: action.map(place::rules).unwrap_or_default(),
+        rules: action.map_or_default(place::rules),
         secrets: action.into_iter().flat_map(|action| &action.secrets).collect(),
         correctable: action.into_iter().flat_map(|action| &action.correctable).collect(),
         format,
@@ -277,10 +277,7 @@ impl<'a> ArgumentWalker<'a> {
             }
         } else {
             row.value = self.text(value);
-            row.view = value
-                .as_str()
-                .map(|text| kinds::view_of_text(row.kind, row.is_kind_declared, text))
-                .unwrap_or_default();
+            row.view = value.as_str().map_or_default(|text| kinds::view_of_text(row.kind, row.is_kind_declared, text));
             if let Source::Action(action, _) = self.source {
                 row.named = action.names.get(&pointer).map(|name| Name::of(name, self.format));
             }

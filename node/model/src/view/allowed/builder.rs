@@ -106,7 +106,7 @@ impl<'a> Builder<'a> {
             row.corrected = (old.raw != row.raw).then(|| Corrected {
                 from: old.value.clone(),
                 by: visible(&self.format.person(&change.by)),
-                typed: old.input.as_ref().map(|input| input.typed.clone()).unwrap_or_default(),
+                typed: old.input.as_ref().map_or_default(|input| input.typed.clone()),
             });
         }
     }

@@ -64,7 +64,7 @@ impl Findings {
 
     pub(super) fn lines(&self) -> impl Iterator<Item = String> {
         let line = |Warning { heading, details, consequence, run, .. }: &Warning| {
-            let run = run.as_ref().map(|run| format!(", in run {run}")).unwrap_or_default();
+            let run = run.as_ref().map_or_default(|run| format!(", in run {run}"));
             format!("{heading}{run}. {details} {consequence}")
         };
         self.warnings.iter().map(line).chain(self.notes.iter().cloned())
@@ -87,12 +87,12 @@ fn warning(finding: &LimitFinding, actions: &[Action], format: AnyFormat<'_>) ->
         (LimitState::Repeated, None) => (if is_payment { "Paid before" } else { "Done before" }, only_once()),
         (LimitState::Full, _) => ("Above a limit", usage(finding, format)),
         (LimitState::CannotJudge, _) => {
-            let why = finding.why.as_deref().map(|why| format!(": {}", visible(why))).unwrap_or_default();
+            let why = finding.why.as_deref().map_or_default(|why| format!(": {}", visible(why)));
             ("Stopped by a limit", format!("{} cannot judge this call{why}.", name(finding)))
         }
     };
     let which = if actions.len() > 1 { format!("Action {}: ", finding.action) } else { String::new() };
-    let when = finding.first_time().map(|at| format!(", on {}", format.time(at))).unwrap_or_default();
+    let when = finding.first_time().map_or_default(|at| format!(", on {}", format.time(at)));
     Some(Warning {
         mark,
         heading: format!("{which}{mark}{when}"),

@@ -84,7 +84,9 @@ impl Mail {
                     reader.close(&element);
                 }
                 Token::String(text) if !reader.is_in_code => reader.write(&String::from_utf8_lossy(&text)),
-                Token::Comment(_) | Token::Error(_) => _ = reader.notes.insert(HAS_MORE),
+                Token::Comment(_) | Token::ProcessingInstruction(_) | Token::Error(_) => {
+                    _ = reader.notes.insert(HAS_MORE);
+                }
                 Token::String(_) | Token::Doctype(_) => {}
             }
         }

@@ -149,7 +149,7 @@ impl Name {
             Some(step) => format!("the result of the step “{}”", format.titles().step(step)),
             None => "the inputs of the run".to_owned(),
         };
-        let when = Timestamp::parse(&name.at).map(|at| format!(", {}", format.time(at))).unwrap_or_default();
+        let when = Timestamp::parse(&name.at).map_or_default(|at| format!(", {}", format.time(at)));
         Self { text: visible(&name.text), source: visible(&format!("{origin}{when}")) }
     }
 }

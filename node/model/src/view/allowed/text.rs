@@ -59,8 +59,8 @@ impl Allowed {
 
 impl Call {
     fn write(&self, text: &mut String, has_own_sums: bool) {
-        let number = self.action.map(|number| format!("Action {number}: ")).unwrap_or_default();
-        let tag = self.tag.map(|tag| format!(" ({})", tag.to_lowercase())).unwrap_or_default();
+        let number = self.action.map_or_default(|number| format!("Action {number}: "));
+        let tag = self.tag.map_or_default(|tag| format!(" ({})", tag.to_lowercase()));
         _ = write!(text, "\n\n{number}{}{tag}", self.tool);
         for row in &self.arguments {
             row.write(text);
@@ -86,7 +86,7 @@ impl Argument {
 
     /// Remarks have their own lines without a bar, which no value can imitate.
     fn write(&self, text: &mut String) {
-        let extent = Some(self.extent()).filter(|it| !it.is_empty()).map(|it| format!(" ({it})")).unwrap_or_default();
+        let extent = Some(self.extent()).filter(|it| !it.is_empty()).map_or_default(|it| format!(" ({it})"));
         let mut remarks = Vec::new();
         let body = match &self.view {
             View::Code(lines) => lines.iter().flat_map(|line| ["\n".to_owned(), line.text()]).collect(),
@@ -98,8 +98,8 @@ impl Argument {
                 format!("{caption}\n{}", running_text(&mail.text, &mut remarks))
             }
             View::Plain | View::Money | View::Time | View::Secret => {
-                let before = self.before.as_ref().map(|before| format!("{before} → ")).unwrap_or_default();
-                let sent = self.sent_as.as_ref().map(|sent| format!(", sent as {sent}")).unwrap_or_default();
+                let before = self.before.as_ref().map_or_default(|before| format!("{before} → "));
+                let sent = self.sent_as.as_ref().map_or_default(|sent| format!(", sent as {sent}"));
                 format!(" {before}{}{sent}", self.value)
             }
         };

@@ -156,7 +156,7 @@ fn a_purged_log_and_snapshots_make_no_difference() {
             }
         }
     });
-    assert!(rows(migrated(engine).as_ref(), Table::Log) == rows(expected.as_ref(), Table::Log));
+    assert_eq!(rows(migrated(engine).as_ref(), Table::Log), rows(expected.as_ref(), Table::Log));
 }
 
 #[test]
@@ -170,7 +170,7 @@ fn a_damaged_row_stops_the_migration_and_nothing_is_lost() {
     assert!(error.starts_with("shard 0: ") && error.contains("has no journal row"), "{error}");
     assert!(needs_migration(engine.as_ref()).unwrap());
     change(engine.as_ref(), |batch| batch.put(Table::State, key, value));
-    assert!(content(migrated(engine).as_ref()) == expected);
+    assert_eq!(content(migrated(engine).as_ref()), expected);
 }
 
 /// The request ids that any of the replicas has applied.

@@ -86,7 +86,7 @@ fn acts(change: &Object) -> Vec<String> {
         } else {
             return None;
         };
-        let step = event.step.as_ref().map(|step| format!(" {step}")).unwrap_or_default();
+        let step = event.step.as_ref().map_or_default(|step| format!(" {step}"));
         Some(format!("{} {} {}{step}", change.at, change.by, decision.unwrap_or(&event.what)))
     };
     change.events.iter().filter_map(act).collect()

@@ -107,6 +107,6 @@ impl Api {
 
     async fn file_inputs(&self, org: &str, process: &str) -> Result<BTreeSet<String>, Refusal> {
         let row = self.read(GroupId::Catalog, |state| bindings::rules(state, org, process)).await?;
-        Ok(row.map(|row| row.rules.files).unwrap_or_default())
+        Ok(row.map_or_default(|row| row.rules.files))
     }
 }

@@ -56,7 +56,7 @@ impl Names {
     /// Returns the titles in the bindings of a process. There are none if the catalog did not answer.
     pub fn titles(&self, process: &str) -> Titles {
         let rules = self.catalog.as_ref().and_then(|catalog| bindings::rules(catalog, &self.org, process).ok()?);
-        rules.map(|row| row.rules.controls.titles).unwrap_or_default()
+        rules.map_or_default(|row| row.rules.controls.titles)
     }
 
     /// The identity id of the person with this address, if the two differ.

@@ -141,10 +141,10 @@ impl Api {
         let with_rules = |state: &GroupState| Ok((read(state)?, bindings::rules(state, &reader.org, name)?));
         let (rows, rules) = self.read(GroupId::Catalog, with_rules).await?;
         let Some(row) = rows.first() else {
-            let version = query.version.map(|number| format!("version {number} of the ")).unwrap_or_default();
+            let version = query.version.map_or_default(|number| format!("version {number} of the "));
             return Err(Refusal::new(Code::NotFound, format!("There is no {version}published process {name}.")));
         };
-        rights::read_all(reader, name, &rules.map(|found| found.rules.access).unwrap_or_default())?;
+        rights::read_all(reader, name, &rules.map_or_default(|found| found.rules.access))?;
         let scope =
             FigureScope { org: reader.org.clone(), process: name.to_owned(), version: row.number, since, before };
         Ok((rows.into_iter().map(|row| (row.number, row.process)).collect(), scope))

@@ -31,7 +31,7 @@ impl<G: TestGroups> Refund<'_, G> {
         let decide = Decide { run, work_item, snapshot, decision: Decision::Skipped { note: "Paid.".to_owned() } };
         let id = ChangeId { request: [self.next_request(); 16], body: [79; 16] };
         let refusal = wait(self.server.api.repair_run(who, id, run, Action::Decide(Box::new(decide)))).err();
-        refusal.map(|refusal| refusal.message).unwrap_or_default()
+        refusal.map_or_default(|refusal| refusal.message)
     }
 }
 

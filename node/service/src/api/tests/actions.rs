@@ -66,7 +66,7 @@ impl<G: TestGroups> Refund<'_, G> {
     pub(super) fn route(&self, claim: &Value, next: &str) -> String {
         let answer =
             self.with(claim, "submit", &format!(r#""output":{{}},"summary":"s","next":"{next}","reason":"r""#));
-        at(&answer, "error").map(Value::to_string).unwrap_or_default()
+        at(&answer, "error").map_or_default(Value::to_string)
     }
 
     /// Does the step `assess`.

@@ -141,7 +141,7 @@ fn a_paused_step_is_in_no_list_until_its_pause_ends_but_can_be_claimed() {
 #[test]
 fn claims_say_how_often_and_since_when_the_step_was_paused() {
     let (server, runs) = with_runs(1);
-    let counts = |claimed: &Value| at(claimed, "extensions.givenBack").map(ToString::to_string).unwrap_or_default();
+    let counts = |claimed: &Value| at(claimed, "extensions.givenBack").map_or_default(ToString::to_string);
     give_back(&server, &runs[0], 0, "");
     server.advance(59);
     for n in 1..=3 {

@@ -24,7 +24,7 @@ fn pages_contain_each_row_once_and_in_order() {
         for limit in [1, 2, 5, 20, 23, 100] {
             let (mut seen, mut cursor) = (Vec::new(), None::<String>);
             loop {
-                let after = cursor.map(|c| format!(r#","cursor":"{c}""#)).unwrap_or_default();
+                let after = cursor.map_or_default(|c| format!(r#","cursor":"{c}""#));
                 let got = server.ok("a1", tool, &format!(r#"{{"limit":{limit}{filter}{after}}}"#));
                 let (items, next) = page(&got);
                 assert!(items == limit || next.is_none(), "{tool} {limit}: a short page");

@@ -42,7 +42,7 @@ impl Api {
         };
         let (version, bindings) = self.read(GroupId::Catalog, read).await?;
         let version = version.ok_or_else(|| Refusal::new(Code::NotFound, "no such process in this organization"))?;
-        let rules = bindings.map(|row| row.rules).unwrap_or_default();
+        let rules = bindings.map_or_default(|row| row.rules);
 
         let agent_steps = version.process.steps.iter().filter(|step| matches!(step.kind, StepKind::Agent(_)));
         let own_steps = agent_steps.filter(|step| rights::work(caller, &process, &step.id, &rules.access).is_ok());

@@ -110,7 +110,7 @@ impl RelatedBackups {
     }
 
     async fn read_stores(&mut self, source: &Storage, search: &BackupSearch) {
-        let first = source.url().map(store_key).unwrap_or_default();
+        let first = source.url().map_or_default(store_key);
         if source.url().is_some() && self.history.mark(&first).is_none() {
             self.history.stores.insert(first.clone(), KnownStore::Needed { mark: None });
         }

@@ -91,7 +91,7 @@ impl Directory<'_> {
             return true;
         }
         let person = self.known(org).iter().find(|(_, person)| is_address_of(person, address));
-        let choice = person.map(|(_, person)| person.choices.mail).unwrap_or_default();
+        let choice = person.map_or_default(|(_, person)| person.choices.mail);
         self.delivery.has_mail()
             && match choice {
                 MailChoice::All => true,

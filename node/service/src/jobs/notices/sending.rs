@@ -106,7 +106,7 @@ impl Notices<'_> {
         };
         // Nobody is asked for an approval that excludes them.
         notices.retain(|notice| updates::is_update(notice) || !updates::work_item(notice).is_some_and(excludes));
-        let groups = person.map(|(_, person)| person.groups.clone()).unwrap_or_default();
+        let groups = person.map_or_default(|(_, person)| person.groups.clone());
         // As at her last sign-in.
         let reader = Caller {
             person: Some(receiver.address.clone()),

@@ -206,7 +206,7 @@ async fn channel(failures: usize) -> (String, Requests) {
         let mut requests = requests.lock().unwrap();
         let id = headers["x-quorate-id"].to_str().unwrap().to_owned();
         requests.push((id, serde_json::from_str(&body).unwrap()));
-        let fails = failures.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok();
+        let fails = failures.try_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok();
         if fails { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK }
     };
     let router = Router::new().route("/hook", post(handler)).with_state(Arc::clone(&requests));

@@ -156,7 +156,7 @@ fn item(
         QUESTION | ANSWER => {
             let revision = details.revision.unwrap_or_default();
             let (comment, by) = follow_up::comment(state, notice.run, revision)?;
-            let file = comment.file.map(|file| format!(" (with the file {})", file.name)).unwrap_or_default();
+            let file = comment.file.map_or_default(|file| format!(" (with the file {})", file.name));
             note = Some(format!("{}{file}", quoted(&cut(&comment.text, TEXT_MAX - 2))));
             let by = cut(&names.of(&by), TEXT_MAX / 4);
             if notice.kind == QUESTION {

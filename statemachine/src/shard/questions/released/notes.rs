@@ -92,7 +92,7 @@ pub(crate) fn stopped_call(
                 "Another cluster, such as this one before a restore, was about to make {}{}. Check in the other system whether it \
                  happened. The idempotency key of this call is {key}.",
                 what.as_deref().unwrap_or("this call"),
-                at.map(|at| format!(" at {at}")).unwrap_or_default()
+                at.map_or_default(|at| format!(" at {at}"))
             )
         }
     }));
@@ -104,8 +104,8 @@ fn breach_text(name: &str, breach: &Breach) -> String {
     match breach {
         Breach::CannotJudge { why } => format!("The limit {name} cannot judge it: {why}."),
         Breach::Repeated { values, first_at, run } => {
-            let place = run.map(|run| format!(", in run {run}")).unwrap_or_default();
-            let first = first_at.map(|at| format!(" Another such action began at {at}{place}.")).unwrap_or_default();
+            let place = run.map_or_default(|run| format!(", in run {run}"));
+            let first = first_at.map_or_default(|at| format!(" Another such action began at {at}{place}."));
             format!("The limit {name} allows one action for the same {}.{first}", values.join(" and "))
         }
         Breach::Full { at_most, used, added, unit, period, for_each } => {

@@ -124,6 +124,7 @@ fn a_mail_says_what_its_text_lacks() {
         "<p>a<style>b</style>",
         "<p>a<script>b</script>",
         "<p>a<!--b-->",
+        "<p>a<?pay 900?>",
         "<p>a<b c",
         "<p><s>a",
         "<p b>a",

@@ -38,7 +38,7 @@ impl<G: TestGroups> Refund<'_, G> {
         let person = super::treasurer(who);
         let reply = wait(self.server.api.repair_with_reply(&person, new_change(), self.run.parse().unwrap(), action));
         self.server.groups.check();
-        reply.err().map(|refusal| refusal.message).unwrap_or_default()
+        reply.err().map_or_default(|refusal| refusal.message)
     }
 
     pub(super) fn send_for(&self, item: &Value, who: &str, decision: Decision) -> String {

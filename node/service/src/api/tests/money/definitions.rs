@@ -39,7 +39,7 @@ fn on_page(name: &str) -> Caller {
 }
 
 fn begin_first(run: &Run<'_>, schema: Option<&str>) -> Value {
-    let schema = schema.map(|schema| format!(r#","schema":"{schema}""#)).unwrap_or_default();
+    let schema = schema.map_or_default(|schema| format!(r#","schema":"{schema}""#));
     run.with(&run.claim("pay"), "quorate_begin_action", &format!(r#""action":1{schema}"#))
 }
 

@@ -114,14 +114,14 @@ impl<G: TestGroups> Refund<'_, G> {
     fn findings(&self, reader: &Caller) -> Vec<LimitFinding> {
         let item: WorkItemId = text(&self.item(), "id").parse().unwrap();
         let view = wait(self.server.api.stored_actions(reader, ActionsOf { run: item.run, item: Some(item.number) }));
-        view.unwrap().get("limits").map(|limits| serde_json::from_str(&limits.to_string()).unwrap()).unwrap_or_default()
+        view.unwrap().get("limits").map_or_default(|limits| serde_json::from_str(&limits.to_string()).unwrap())
     }
 
     /// As on a page that has shown these findings. Returns why it is refused.
     fn approve_with(&self, approver: &Caller, findings: &[LimitFinding]) -> String {
         let mut approver = approver.clone();
         approver.saw(&findings.iter().filter_map(|finding| finding.seen.clone()).collect::<Vec<_>>().join(","));
-        at(&self.approve_as(&approver), "error.message").map(ToString::to_string).unwrap_or_default()
+        at(&self.approve_as(&approver), "error.message").map_or_default(ToString::to_string)
     }
 
     #[track_caller]
