@@ -13,7 +13,7 @@ from collections.abc import Iterator
 
 USER_CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache"))
 CACHE = pathlib.Path(os.environ.get("QUORATE_CACHE", USER_CACHE / "quorate"))
-NODE_VERSION_MIN = 22
+NODE_VERSION_MIN = 26
 
 
 @contextlib.contextmanager

@@ -1,4 +1,4 @@
-// A complete agent over plain HTTP, for Node.js 22.18 or later:
+// A complete agent over plain HTTP, for Node.js 26 or later:
 // QUORATE_URL=http://127.0.0.1:8080 QUORATE_TOKEN=... node http_agent.mts
 import { setTimeout } from "node:timers/promises";
 
