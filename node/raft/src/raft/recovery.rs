@@ -201,4 +201,23 @@ mod tests {
         }
         Ok(())
     }
+
+    #[test]
+    fn a_copy_keeps_no_entry_or_row_of_the_replica_that_it_replaces() -> Result<(), EngineError> {
+        let (replaced, other) = (GroupId::Shard(0), GroupId::Shard(1));
+        let rows = |group| [(Table::Log, keys::log(group, 7)), (Table::State, keys::state_prefix(group, 3))];
+        let mut batch = Batch::default();
+        for (table, key) in rows(replaced).into_iter().chain(rows(other)) {
+            batch.put(table, key, vec![1]);
+        }
+        let to = Memory::new();
+        to.write(batch)?;
+        copy_replica(&Memory::new(), &to, replaced)?;
+        for (group, expected) in [(replaced, None), (other, Some(vec![1]))] {
+            for (table, key) in rows(group) {
+                assert_eq!(to.get(table, &key)?, expected);
+            }
+        }
+        Ok(())
+    }
 }
