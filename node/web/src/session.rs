@@ -61,7 +61,7 @@ impl Web {
         let secure = if self.public_url.starts_with("https://") { "; Secure" } else { "" };
         let prefix = path_prefix::of(&self.public_url);
         let cookie = format!("{name}={value}; Path={prefix}{path}; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
-        HeaderValue::try_from(cookie).unwrap_or_else(|_| HeaderValue::from_static(""))
+        HeaderValue::from_bytes(cookie.as_bytes()).unwrap_or_else(|_| HeaderValue::from_static(""))
     }
 
     /// The cookies of a new session. `issuer` is `None` at `quorate dev`.

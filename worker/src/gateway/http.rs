@@ -302,11 +302,8 @@ impl Endpoint {
         let own = challenge.as_ref().and_then(|challenge| {
             let (start, rest) = challenge.to_str().ok()?.split_once("resource_metadata=\"")?;
             let (_, end) = rest.split_once('"')?;
-            HeaderValue::try_from(format!(
-                "{start}resource_metadata=\"{}{METADATA}{query}\"{end}",
-                self.gateway.public_url
-            ))
-            .ok()
+            let own = format!("{start}resource_metadata=\"{}{METADATA}{query}\"{end}", self.gateway.public_url);
+            HeaderValue::from_bytes(own.as_bytes()).ok()
         });
         response.headers_mut().extend(own.map(|challenge| (header::WWW_AUTHENTICATE, challenge)));
         response

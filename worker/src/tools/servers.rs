@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail, ensure};
+use reqwest::header::HeaderValue;
 use rmcp::ClientCacheConfig;
 use rmcp::model::ProtocolVersion;
 use rmcp::service::{ClientLifecycleMode, ClientServiceExt};
@@ -205,7 +206,8 @@ impl ToolServer {
                 let mut headers = Headers::new();
                 for (name, value) in &self.config.headers {
                     let error = || format!("the header {name} is invalid");
-                    headers.insert(name.parse().with_context(error)?, value.parse().with_context(error)?);
+                    let value = HeaderValue::from_bytes(value.as_bytes()).with_context(error)?;
+                    headers.insert(name.parse().with_context(error)?, value);
                 }
                 Ok(Address::Url(url, headers))
             }

@@ -78,7 +78,8 @@ impl Webhook {
             .header("webhook-id", standard_id)
             .header("webhook-timestamp", seconds)
             .header("webhook-signature", standard_signature);
-        let request = more.headers.iter().fold(request, |request, (name, value)| request.header(name, value));
+        let request =
+            more.headers.iter().fold(request, |request, (name, value)| request.header(name, value.as_bytes()));
         let response = self.client.send(request).await.map_err(WebhookError::NoResponse)?;
         if response.status().is_success() {
             return Ok(());

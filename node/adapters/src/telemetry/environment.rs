@@ -17,7 +17,7 @@ pub(super) fn headers(environment: impl Fn(&str) -> Option<String>) -> anyhow::R
     let Some((variable, text)) = set else { return Ok(headers) };
     for (index, (name, value)) in pairs(variable, &text)?.into_iter().enumerate() {
         let invalid = || format!("{variable}: entry {} is no valid HTTP header; write NAME=VALUE", index + 1);
-        let mut value = HeaderValue::try_from(value).with_context(invalid)?;
+        let mut value = HeaderValue::from_bytes(value.as_bytes()).with_context(invalid)?;
         value.set_sensitive(true);
         headers.append(HeaderName::try_from(name).with_context(invalid)?, value);
     }
@@ -65,6 +65,8 @@ mod tests {
         let found = headers(variables([general])).unwrap();
         assert_eq!(found["authorization"].to_str().unwrap(), "Basic YQ==");
         assert_eq!(found["x-team"].to_str().unwrap(), "a,b");
+        let site = headers(variables([(HEADERS[1], "x-site=Z%C3%BCrich")])).unwrap();
+        assert_eq!(site["x-site"].as_bytes(), "Zürich".as_bytes());
         assert_eq!(headers(variables([general, (HEADERS[0], "a=1")])).unwrap().len(), 1);
         for text in ["a=1,secret", "a=1,b=secret%0A", "a=1,secret key=2"] {
             let error = format!("{:#}", headers(variables([(HEADERS[1], text)])).unwrap_err());

@@ -127,7 +127,7 @@ impl BearerAuth {
                 challenge = format!("{challenge}, error=\"{error}\", error_description=\"{text}\"");
             }
             // Fails only if the configured address does not fit a header. The status is enough then.
-            if let Ok(challenge) = HeaderValue::from_str(&challenge) {
+            if let Ok(challenge) = HeaderValue::from_bytes(challenge.as_bytes()) {
                 response.headers_mut().insert(header::WWW_AUTHENTICATE, challenge);
             }
         }

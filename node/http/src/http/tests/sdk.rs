@@ -68,7 +68,8 @@ impl Comparison {
     async fn compare(&mut self, headers: &[(&str, &str)], body: &str) {
         let request = || {
             let request = Request::post("http://localhost/mcp");
-            let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+            let request =
+                headers.iter().fold(request, |request, (name, value)| request.header(*name, value.as_bytes()));
             request.body(Body::from(body.to_owned())).unwrap()
         };
         let message = json_rpc::split(&body.to_owned().into()).unwrap().message;
