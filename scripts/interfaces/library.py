@@ -20,13 +20,14 @@ def compiler_options(root: Path) -> list[str]:
     command = ["cargo", "test", "--no-run", "--workspace", "--locked", "--quiet", "--test", "documents"]
     command.append("--message-format=json-render-diagnostics")
     output = subprocess.check_output(command, cwd=root, timeout=TIMEOUT_S)
-    crates = {
-        message["target"]["name"]: Path(file)
+    built = [
+        (message["target"]["name"], Path(file))
         for message in map(json.loads, output.splitlines())
         for file in message.get("filenames", [])
-        if file.endswith(".rlib")
-    }
-    folders = {file.parent for file in crates.values()}
+    ]
+    crates = {name: file for name, file in built if file.suffix == ".rlib"}
+    # Each package has a folder of its own, also one with macros.
+    folders = {file.parent for _, file in built}
     return [
         "--edition=2024",
         "--crate-type=lib",

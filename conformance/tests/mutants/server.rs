@@ -71,8 +71,10 @@ impl Drop for Server {
     }
 }
 
-/// `QUORATE`, or the binary that cargo has built beside this test.
+/// `QUORATE`, or the binary that cargo has built in a folder above this test.
 fn program() -> PathBuf {
-    std::env::var_os("QUORATE")
-        .map_or_else(|| std::env::current_exe().unwrap().parent().unwrap().with_file_name("quorate"), PathBuf::from)
+    let test = std::env::current_exe().unwrap();
+    let built = || test.ancestors().map(|folder| folder.join("quorate")).find(|path| path.is_file());
+    let program = std::env::var_os("QUORATE").map(PathBuf::from).or_else(built);
+    program.expect("quorate is missing; test with --workspace, or set QUORATE")
 }

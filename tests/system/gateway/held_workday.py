@@ -30,7 +30,9 @@ class HeldWorkday:
         self.moved: str | None = None
         self.runs: set[str] = set()
         self.last_writes: dict[str, Call] = {}
-        self.servers = {name: entry | {"stateless": not has_sessions} for name, entry in workplace.servers().items()}
+        self.servers: dict[str, Json] = {
+            name: entry | {"stateless": not has_sessions} for name, entry in workplace.servers().items()
+        }
         self.write_config()
         prepare(bed, {}, escalations="g_finance")
         self.tokens = {agent: token_of(bed, agent) for agent in AGENTS}

@@ -21,7 +21,7 @@ pub const DONE: &str = r#"echo '{"output": {"text": "ok"}, "summary": "Done."}'"
 
 /// Such as target/debug.
 pub fn build_folder() -> PathBuf {
-    std::env::current_exe().unwrap().ancestors().nth(2).unwrap().to_owned()
+    std::env::current_exe().unwrap().ancestors().find(|folder| folder.join("examples").is_dir()).unwrap().to_owned()
 }
 
 pub fn binary() -> PathBuf {
