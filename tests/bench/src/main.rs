@@ -34,6 +34,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+#[cfg(test)]
+use quorate_features as _;
 use quorate_load::Error;
 use serde_json::{Map, Value, json};
 

@@ -26,7 +26,10 @@ fn rpc_error(code: i32, message: &str) -> Value {
 async fn the_outcome_follows_the_evidence_and_nothing_is_sent_twice() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     let _bank = Bank::new(&fixture, Route::Http).await;
-    configure(&fixture, &json!({ "url": fixture.read("bank-url"), "headers": { "X-Key": "${CANARY}" } }));
+    configure(
+        &fixture,
+        &json!({ "url": fixture.read("bank-url"), "headers": { "X-Key": "${CANARY}", "X-Site": "Zürich" } }),
+    );
     let strays = Arc::new(AtomicUsize::new(0));
     let counter = strays.clone();
     let count = move || async move { counter.fetch_add(1, Ordering::Relaxed).to_string() };

@@ -15,7 +15,7 @@ SECRETS = {
     "old": "C2FVsBQIhrscChlQIMV+b5sSYspob7oDC2FVsBQIhrs=",
     "unpadded": "whsec_MDEyMzQ1Njc4OWFiY2RlZg",
     "published": "It's a Secret to Everybody",
-    "gateway": "Bearer the-token-of-a-gateway",
+    "gateway": "Bearer the-token-of-a-gateway-in-Zürich",
 }
 WAIT = [{"id": "pay", "wait_for": "paid"}, {"id": "end", "finish": "paid"}]
 OPERATOR = "ops@example.com"

@@ -240,7 +240,7 @@ class Webhooks(Dev):
         self.api(f"/api/v1/runs/{answers[0][1]['run']}/events/paid", "{}")
         self.until(lambda: received)
         body, headers = received[0]
-        self.assertEqual(headers["authorization"], SECRETS["gateway"])
+        self.assertEqual(headers["authorization"].encode("latin-1").decode(), SECRETS["gateway"])
         for secret in valid[1:]:
             standardwebhooks.Webhook(secret).verify(body, headers)
 
