@@ -60,6 +60,8 @@ def from_gemini(schema: Any) -> Any:
 
 def filler(schema: dict[str, Any]) -> object:
     """The value for an optional argument that a strict schema requires. 4 is the default of `wait_for_call`."""
+    if {"type": "null"} in schema.get("anyOf", []):
+        return None
     return 4 if schema.get("type") == "integer" else ""
 
 
