@@ -8,9 +8,9 @@ mod tests;
 use std::collections::BTreeMap;
 
 use askama::Template;
-use quorate_model::view::Actions;
-use quorate_model::view::allowed::{Allowed, Call};
+use quorate_model::view::allowed::{Allowed, Call, Sums};
 use quorate_model::view::shown::FormatWithNames;
+use quorate_model::view::{Actions, Locale};
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::{Caller, Grant, Refusal, RunId, WorkItemId};
 
@@ -31,6 +31,13 @@ pub(crate) struct CallList {
     pub(crate) has_headline: bool,
     /// Whether it stands in the cell of a table, which has no room for columns.
     pub(crate) is_narrow: bool,
+}
+
+/// The summary of a run's executed actions. Its amount can differ from the amount in the run's inputs.
+pub(crate) struct Executed {
+    pub(crate) headline: HeadlineHtml,
+    /// The number of the run's other actions, such as failed or skipped ones.
+    pub(crate) others: usize,
 }
 
 impl CallList {
@@ -73,6 +80,20 @@ impl CallList {
 
     pub(crate) fn headline(&self) -> HeadlineHtml {
         HeadlineHtml { headline: self.allowed.headline() }
+    }
+
+    /// Returns `None` if no action is known to be executed.
+    pub(crate) fn executed(&self, locale: Locale) -> Option<Executed> {
+        let mut executed = self.allowed.clone();
+        executed.calls.retain(|call| matches!(call.state.as_str(), "done" | "made_by_hand"));
+        executed.sums = Sums::new(locale);
+        for call in &executed.calls {
+            executed.sums.add(&call.sums);
+        }
+        (!executed.calls.is_empty()).then(|| Executed {
+            headline: HeadlineHtml { headline: executed.headline() },
+            others: self.allowed.calls.len() - executed.calls.len(),
+        })
     }
 
     fn sheet(&self) -> CallTable<'_> {

@@ -14,6 +14,7 @@ use axum::routing::{get, post};
 use quorate_http::admin::json_lines;
 use quorate_model::admin::{FoundRun, RecordedCall};
 use quorate_model::story::{Act, Story, Wording};
+use quorate_model::view::shown::Format as _;
 use quorate_model::view::{Change, RunView};
 use quorate_proto::{Refusal, RunId};
 use quorate_raft::blocker::BlockReason;
@@ -37,7 +38,7 @@ use super::marks::marks;
 use super::moves::{PendingStep, StateBadge, moves};
 use super::timeline::{Row, instructions, rows};
 use super::{name, new_request};
-use crate::actions::CallList;
+use crate::actions::{CallList, Executed};
 use crate::lists::group_name;
 use crate::story::{Entry, LabeledValue, Reader, cited_files};
 use crate::visible::visible_html;
@@ -95,6 +96,7 @@ struct RunPage {
     calls: Vec<RecordedCall>,
     pauses: Vec<String>,
     blocked: Option<BlockReason>,
+    executed: Option<Executed>,
     actions: Option<CallList>,
     is_printed: bool,
     printed: Moment,
@@ -186,6 +188,7 @@ async fn show(
         calls: calls.calls,
         blocked: web.api.block_reason_of(&caller.org, &found.process).await?.filter(|_| is_live),
         pauses: crate::writes::notices(&web, &visitor, &found.process, Some(&view.run.started_by)).await?,
+        executed: actions.as_ref().and_then(|actions| actions.executed(clock.locale())),
         actions,
         can_withdraw: super::requests::can_withdraw(&found, &controls),
         is_asked: found.questions.iter().any(|question| question.is_for(caller)),

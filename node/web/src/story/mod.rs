@@ -154,8 +154,7 @@ impl Reader<'_> {
             };
             blocks.push(block);
         }
-        let is_setback =
-            entry.act.is_unfinished_try() || matches!(entry.act, Act::Rejected | Act::Failed | Act::Returned);
+        let is_setback = entry.act.is_unfinished_try() || matches!(entry.act, Act::Rejected | Act::Failed);
         Entry {
             at: self.clock.exact(Timestamp::parse(&entry.at).unwrap_or(Timestamp(0))),
             mark: match &entry.by {

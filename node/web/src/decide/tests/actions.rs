@@ -21,7 +21,7 @@ steps:
 ";
 const ACTIONS: &str = "actions: { bank/pay: { proposed_in: assess, approval: ok, made_in: pay, show: {
   /amount: { title: Payment, currency: EUR, minor_units: true }, /lines/*/amount: { currency: /lines/*/currency } } } }";
-const ONE_AMOUNT: &str = "actions: { bank/pay: { proposed_in: assess, approval: ok, made_in: pay,
+pub(super) const ONE_AMOUNT: &str = "actions: { bank/pay: { proposed_in: assess, approval: ok, made_in: pay,
   approval_if: { /amount: { above: 10000 } }, show: { /amount: { title: Payment, currency: EUR, minor_units: true } } } }";
 const BOUND: &str =
     "{ bank/pay: { approval: ok, arguments: { amount: steps.assess.output.payable, to: steps.assess.output.iban } } }";

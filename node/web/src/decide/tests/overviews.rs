@@ -81,6 +81,30 @@ actions: { bank/pay: { proposed_in: assess, made_in: pay, amount: { at: /amount,
 }
 
 #[test]
+fn the_head_of_a_run_adds_up_only_the_executed_actions() {
+    let payouts = Payouts::new(super::actions::ONE_AMOUNT);
+    let calls = [10_000, 2000, 300].map(|cents| format!(r#"{{"amount":{cents}}}"#));
+    let run = payouts.waiting("A", &calls, "{}");
+    payouts.send(&run, &payouts.item(&run), "approved");
+    let token = payouts.claim(&run, "pay");
+    let execute = |action: u32, outcome: &str| {
+        let begun = payouts.call("quorate_begin_action", &format!(r#"{token},"action":{action}"#));
+        let call = at(&begun, "call").unwrap();
+        payouts.call("quorate_end_call", &format!(r#"{token},"call":{call},"outcome":"{outcome}","result":"R""#));
+    };
+    let page = || payouts.page(&format!("/runs/{run}"));
+    let summary = || between(&page(), r#"id="executed""#, "</p>").to_owned();
+    assert!(!page().contains(r#"id="executed""#));
+
+    execute(1, "done");
+    assert_order(&summary(), &["€100.00", "See 2 more"]);
+    execute(2, "done");
+    execute(3, "failed");
+    assert_order(&summary(), &["2 actions, €120.00", "See 1 more"]);
+    assert_order(&page(), &[r#"id="executed""#, "What was asked"]);
+}
+
+#[test]
 fn a_run_shows_what_was_asked_decided_and_done_before_its_bookkeeping() {
     let payouts = Payouts::new(POLICY);
     let run = payouts.waiting("A", &[r#"{"amount":4800}"#], "{}");
