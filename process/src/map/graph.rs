@@ -87,6 +87,10 @@ impl<'a> Graph<'a> {
         Some(graph)
     }
 
+    pub(super) fn is_finish(&self, node: NodeIndex) -> bool {
+        self.step(node).is_some_and(|step| matches!(step.kind, StepKind::Finish { .. }))
+    }
+
     pub(super) fn step(&self, node: NodeIndex) -> Option<&'a Step> {
         self.process.steps.get(self.nodes[node].step)
     }

@@ -5,7 +5,8 @@
 //!
 //! In order of depth, each node goes one row below its lowest predecessor, and then further down until its cell is free. An end
 //! goes first where a step leads nowhere else. A bar takes all cells from the first to the last column of its branches, and only
-//! the steps of these branches lie between two bars. On a narrow map, the branches lie below each other.
+//! the steps of these branches lie between two bars. On a narrow map, the branches lie below each other, and an end lies either
+//! directly below a step that leads to it, or at the bottom.
 
 use std::collections::BTreeSet;
 
@@ -194,13 +195,23 @@ fn placing_order(graph: &Graph<'_>, before: &[Vec<NodeIndex>], narrow: bool) -> 
             (_, Some(branch)) if narrow => 1 + branch_number(graph, branch),
             _ => 0,
         };
-        let is_end =
-            matches!(step.kind, StepKind::Finish { .. }) && before[*node].iter().all(|&each| successors[each] == 1);
+        let is_end = graph.is_finish(*node) && before[*node].iter().all(|&each| successors[each] == 1);
         (depths.get(parallel.unwrap_or(*node)).copied(), parallel, branch, depths[*node], !is_end)
     };
     let mut order: Vec<_> = (0..graph.nodes.len()).filter(|&node| graph.nodes[node].kind != NodeKind::Start).collect();
     order.sort_by_cached_key(key);
-    order
+    if narrow { with_stray_ends_last(graph, before, order) } else { order }
+}
+
+/// In a single column, an end reads as the result of the step above it. So an end that this step does not lead to moves to the bottom.
+fn with_stray_ends_last(graph: &Graph<'_>, before: &[Vec<NodeIndex>], order: Vec<NodeIndex>) -> Vec<NodeIndex> {
+    let (mut column, mut strays) = (Vec::new(), Vec::new());
+    for node in order {
+        let is_stray = graph.is_finish(node) && column.last().is_some_and(|above| !before[node].contains(above));
+        if is_stray { strays.push(node) } else { column.push(node) }
+    }
+    column.extend(strays);
+    column
 }
 
 /// The length of the longest way to each node.

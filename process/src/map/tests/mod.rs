@@ -97,7 +97,20 @@ fn faults(process: &Process, options: &MapOptions<'_>) -> Vec<String> {
             }
         }
     }
+    if options.narrow {
+        faults.extend(misleading_ends(&map).into_iter().map(|end| format!("{} lies below another step", name(end))));
+    }
     faults
+}
+
+/// The ends of a narrow map that lie directly below a step that does not lead to them.
+fn misleading_ends(map: &Map<'_>) -> Vec<usize> {
+    let graph = &map.graph;
+    let mut column: Vec<_> = (0..graph.nodes.len()).collect();
+    column.sort_by_key(|&node| map.picture.boxes[node].y);
+    let leads = |from, to| graph.edges.iter().any(|edge| (edge.from, edge.to) == (from, to));
+    let misleads = |&&[above, end]: &&[usize; 2]| graph.is_finish(end) && !graph.is_finish(above) && !leads(above, end);
+    column.array_windows().filter(misleads).map(|&[_, end]| end).collect()
 }
 
 fn assert_readable(process: &Process) {
