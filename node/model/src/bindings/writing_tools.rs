@@ -134,7 +134,7 @@ fn of_action(process: &Process, step: &str, action: &ActionRule, format: AnyForm
     ];
     let exceptions = exceptions.into_iter().flatten().map(str::to_owned);
     let on_the_way = action.has_threshold().then(|| unavoidable_approvals(process, step, format)).flatten();
-    action.tiers().map(sentence).chain(exceptions).chain(on_the_way).collect()
+    on_the_way.into_iter().chain(action.tiers().map(sentence)).chain(exceptions).collect()
 }
 
 /// Names the approvals that lie on every route to a step. `None` if there are none.
