@@ -72,7 +72,12 @@ struct RunPage {
     outcome: Option<String>,
     started: Moment,
     started_by: String,
+    /// Why the run has ended, or empty.
     note: String,
+    /// Who has ended the run with that note.
+    ended_by: Option<String>,
+    /// What the page of an approval warns of, such as a check that a result has not passed.
+    warnings: Vec<String>,
     moves: Vec<PendingStep>,
     events: Events,
     /// SVG, which escapes its texts itself. None if the process is unknown.
@@ -184,6 +189,7 @@ async fn show(
         started: moment(&found.started_at),
         started_by: names.of(&found.started_by),
         note: ended.and_then(|ended| ended.note.clone().or(found.reason.clone())).unwrap_or_default(),
+        ended_by: ended.filter(|ended| ended.note.is_some()).map(|ended| names.of(&ended.by)),
         possibly_twice: found.possibly_twice.iter().map(|step| titles.step(step)).collect(),
         calls: calls.calls,
         blocked: web.api.block_reason_of(&caller.org, &found.process).await?.filter(|_| is_live),
@@ -192,6 +198,7 @@ async fn show(
         actions,
         can_withdraw: super::requests::can_withdraw(&found, &controls),
         is_asked: found.questions.iter().any(|question| question.is_for(caller)),
+        warnings: if choice.before.is_none() { story.briefing("").warnings() } else { Vec::new() },
         moves,
         events: Events::new(&found, process, &visitor, &names),
         maps,

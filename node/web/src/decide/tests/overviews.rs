@@ -71,7 +71,8 @@ actions: { bank/pay: { proposed_in: assess, made_in: pay, amount: { at: /amount,
         "Requesters can approve their own run in Ok,",
     ];
     let process = payouts.0.page(&caller("olga"), "/processes/payout");
-    assert_order(&process, &[&["Open runs", "Every run goes through Ok before this step."][..], &missing].concat());
+    let approvers = ["Open runs", "Every run goes through Ok before this step.", "nobody approves the call itself"];
+    assert_order(&process, &[&approvers[..], &missing].concat());
     let rules = payouts.0.page(&caller("olga"), "/processes/payout/rules");
     assert_order(&rules, &[&missing[..], &["The rules were last saved"]].concat());
 
@@ -102,6 +103,23 @@ fn the_head_of_a_run_adds_up_only_the_executed_actions() {
     execute(3, "failed");
     assert_order(&summary(), &["2 actions, €120.00", "See 1 more"]);
     assert_order(&page(), &[r#"id="executed""#, "What was asked"]);
+}
+
+#[test]
+fn the_head_of_a_run_names_who_has_ended_it_with_a_note() {
+    let site = Site::new(None);
+    site.server.publish(&super::actions::PROCESS.replace(", on_reject: assess", ""));
+    let payouts = Payouts(site);
+    let waiting = |invoice| payouts.waiting::<&str>(invoice, &[], "{}");
+    let (rejected, cancelled) = (waiting("A"), waiting("B"));
+    let page = |run: &str| payouts.page(&format!("/runs/{run}"));
+    assert!(!page(&rejected).contains(r#"id="ending""#));
+
+    payouts.send(&rejected, &payouts.item(&rejected), "rejected");
+    payouts.0.server.ok("olga", "cancel", &format!(r#"{{"runId":"{cancelled}","reason":"Twice.","requestId":"c"}}"#));
+    for (run, ending) in [(rejected, ["Ended by fin", "No."]), (cancelled, ["Ended by olga", "Twice."])] {
+        assert_order(between(&page(&run), r#"id="ending""#, "</blockquote>"), &ending);
+    }
 }
 
 #[test]

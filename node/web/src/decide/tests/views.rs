@@ -205,7 +205,7 @@ fn each_result_and_decision_is_told_once_wherever_the_journal_is_cut() {
 }
 
 #[test]
-fn the_inbox_marks_a_case_that_has_failed_its_check_unless_it_is_a_blind_sample() {
+fn the_inbox_and_the_run_mark_a_case_that_has_failed_its_check_unless_it_is_a_blind_sample() {
     let process = "---
 name: letter
 description: Has an advisory check.
@@ -229,6 +229,10 @@ steps:
         let page = site.page(&caller("fin"), "/");
         assert!(page.contains(&format!("/runs/{run}/items/")), "{page}");
         assert_eq!(page.contains("Check not passed"), is_marked, "{tone}, {is_blind}");
+        let page = site.page(&caller("fin"), &format!("/runs/{run}"));
+        let (top, _) = page.split_once("Who is to act").unwrap();
+        assert_eq!(top.contains("Failed: "), is_marked, "{tone}, {is_blind}: {top}");
+        assert_eq!(top.contains(r#"id="warnings""#), is_marked, "{tone}, {is_blind}: {top}");
     }
     // The table for several treats a hidden failure and a hidden pass alike.
     for (tone, is_blind, is_offered) in [("calm", false, true), ("calm", true, false), ("rude", true, false)] {
