@@ -38,7 +38,10 @@ def running(client: Client) -> Iterator[str]:
 
 def hold_call(client: Client) -> Json:
     work = client.node.work
-    server = {"command": sys.executable, "args": [str(Path(__file__).with_name("tool_server.py").resolve())]}
+    # The run stores the command and its folder as they are written here, so they must have no path of this machine.
+    script = Path(__file__).with_name("tool_server.py").resolve()
+    client.node.release.environment |= {"PYTHON": sys.executable, "SCRIPT": str(script)}
+    server = {"command": "${PYTHON}", "args": ["${SCRIPT}"], "cwd": "/proc/self/cwd"}
     # The call must outlast this gateway.
     (work / "mcp.json").write_text(json.dumps({"mcpServers": {"post": {**server, "stateless": True}}}))
     client.node.release.run("gateway", "init", "--mcp-config", "mcp.json", "--identity", "gateway", cwd=work)

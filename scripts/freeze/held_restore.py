@@ -3,12 +3,13 @@
 import shutil
 from datetime import timedelta
 
+import effects
 import payments
 import payouts
 import questions
 import runs
 import schedules
-from nodes import FIRST_DAY, SECRET, Json, wait_until
+from nodes import FIRST_DAY, SECRET, Json, request, wait_until
 from sample import BACKUP_URL, Sample
 
 SCHEDULES = ("repeated", "skipped")
@@ -42,6 +43,7 @@ class HeldRestore(Sample):
         held |= {"revokedKey": key["token"], "lostStart": self.pay_unrecorded(held["paid"])}
         self.allow_and_pay(asked["restored_check"])
         self.restore()
+        self.fail_to_release()
 
         items = client.admin("GET", "/restore")["items"]
         skipped = [item["number"] for item in items if item["repeats"] and not item["text"].startswith("repeated")]
@@ -69,7 +71,9 @@ class HeldRestore(Sample):
         payouts.publish(client, "payout", payouts.BINDINGS)
         unannounced = {payouts.TOOL: payouts.RULE | {"announce": False}}
         payouts.publish(client, UNANNOUNCED, payouts.BINDINGS | {"actions": unannounced})
+        effects.publish(client)
         lost = payouts.approved(client, "lost payment")
+        reworded = client.start(effects.REWORKED, {"item": "reworded"})
         same_invoice = payouts.transfer("same invoice", invoice="lost payment")
         asked = {
             "limit_restored": payouts.approved(client, "limit_restored", process=UNANNOUNCED),
@@ -80,6 +84,7 @@ class HeldRestore(Sample):
         shutil.copytree(store, kept)
         self.restart(0.6)
         payouts.pay(client, lost)
+        payouts.pay(client, effects.propose_and_approve(client, reworded, payouts.transfer("reworded")))
         self.nodes[0].kill()
         shutil.copytree(store / "calls", kept / "calls", dirs_exist_ok=True)
         shutil.rmtree(store)
@@ -89,13 +94,15 @@ class HeldRestore(Sample):
         self.release.run("restore", "--config", "node.yaml", cwd=self.work)
         self.restart(0.8)
         self.command(self.demo, "cluster", "release", "--yes")
-        announcements = set(store.glob("calls/*/*"))
+        announcements = set(store.glob("calls/**/*.*"))
+        effects.propose_and_approve(client, reworded, payouts.transfer("reworded", memo="Thank you."))
+        asked["reworded_after_restore"] = reworded
         for run in asked.values():
             payouts.confirm(client, run)
             wait_until("the release", lambda: client.call("agent", "get_work", {})["answer"]["data"]["items"])
             questions.try_to_pay(client, run)
         # The second restore would replace the question of a stopped call if it found that call's own announcement.
-        for file in set(store.glob("calls/*/*")) - announcements:
+        for file in set(store.glob("calls/**/*.*")) - announcements:
             file.unlink()
         return asked | {"announced_before_restore": lost}
 
@@ -103,6 +110,17 @@ class HeldRestore(Sample):
         """Nobody has confirmed the limits since the earlier restore, so they ask."""
         self.paying.decide("hana", questions.try_to_pay(self.paying, run), "returned", note="It is agreed.")
         payouts.pay(self.paying, run)
+
+    def fail_to_release(self) -> None:
+        """The store is gone for a moment. The cluster records which store has stopped its release."""
+        store, away = self.out / "backup", self.work / "away"
+        store.rename(away)
+        store.touch()
+        response, text = request(self.demo.node.admin, "POST", "/admin/v1/restore/take-over", self.demo.headers("ops"))
+        store.unlink()
+        away.rename(store)
+        if response.status != 409:
+            raise RuntimeError(f"the release was not refused: {response.status} {text}")
 
     def publish(self) -> None:
         webhook = {"url": f"{self.webhooks.receiver.url}/notify", "secret": "erp", "when": ["run_ended"]}

@@ -3,6 +3,7 @@
 import json
 from pathlib import Path
 
+import effects
 import payouts
 import policy
 from client import Client
@@ -29,8 +30,11 @@ KINDS = {
     "announced_and_limit_restored": (["limit", "announcement"], "a possible call of another cluster and the limit"),
     "changed_tool": (["changed_tool"], "The tool bank/transfer has changed"),
     "changed_definition": (["changed_tool"], "or its proposer has described it wrongly"),
+    "moved_destination": (["changed_tool"], "would now go to another destination"),
     "unconfirmed_definition": (["changed_tool"], "has not confirmed how its proposer has described"),
-    "made_by_hand": (["passed_over_action"], "Check that nobody has made it by hand."),
+    "made_by_hand": (["passed_over_action"], "and may have made it by hand."),
+    "reworded": (["passed_over_action"], "Action 2 was skipped, and is no longer proposed."),
+    "reworded_after_restore": (["passed_over_action"], "was about to make a call with other arguments"),
     "missing_result": (["missing_result"], "Action 2 cannot be made."),
     "stricter_rule": (["impossible_action"], "Action 1 cannot be made."),
     "expired_approval": (["expired_approval"], "has waited too long"),
@@ -67,6 +71,7 @@ def ask(client: Client, store: Path, expired: str) -> list[Json]:
     payouts.publish(client, "payout", BINDINGS)
     payouts.publish(client, "protected-payout", BINDINGS | {"protected": "full"})
     policy.publish(client)
+    effects.publish(client)
     payouts.pay(client, approved(client, "paid"))
     runs = {
         "unknown_call": with_outcome(client, "unknown"),
@@ -85,7 +90,9 @@ def ask(client: Client, store: Path, expired: str) -> list[Json]:
         "changed_tool": try_to_pay(client, approved(client, "changed tool"), CHANGED_SCHEMA),
         "changed_definition": try_to_pay(client, with_definition(client, "changed definition"), OTHER_DEFINITION),
         "unconfirmed_definition": try_to_pay(client, with_definition(client, "unconfirmed definition")),
+        "moved_destination": effects.moved(client),
         "made_by_hand": passed_over(client),
+        "reworded": effects.reworded(client, "reworded"),
         "missing_result": missing_result(client),
         "stricter_rule": stricter_rule(client),
         "expired_approval": try_to_pay(client, expired),
@@ -127,9 +134,9 @@ def stopped_by_policy(client: Client, item: str, **changes: str) -> str:
 
 def announce_as_another_cluster(client: Client, store: Path, token: str) -> None:
     """A call that is not made leaves its announcements in the store. They then get the id of another cluster."""
-    before = set(store.glob("calls/*/*"))
+    before = set(store.glob("calls/**/*.*"))
     make(client, token, outcome="not_made")
-    for file in set(store.glob("calls/*/*")) - before:
+    for file in set(store.glob("calls/**/*.*")) - before:
         file.write_text(json.dumps(json.loads(file.read_text()) | {"cluster": "0" * 32}))
 
 

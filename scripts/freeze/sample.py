@@ -7,6 +7,7 @@ from pathlib import Path
 
 import actions
 import claims
+import effects
 import gateway
 import pages
 import payouts
@@ -232,6 +233,7 @@ class Sample:
             wait_until("node 1", lambda: all(g["leader"] == 1 for g in self.demo.admin("GET", "/cluster")["groups"]))
         self.features["questions"] = questions.ask(self.paying, self.out / "backup", expired[0])
         self.features["policy"] = policy.in_each_state(self.paying) | {"expired": expired[1]}
+        self.features["effects"] = effects.in_each_state(self.paying)
         self.features["actions"] = {"held": gateway.hold_call(self.paying)} | actions.in_each_state(self.paying)
         runs.with_timers(self.acme, 5)
         self.operate()

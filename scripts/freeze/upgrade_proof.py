@@ -9,6 +9,7 @@ import shutil
 import tempfile
 from pathlib import Path
 
+import effects
 import gateway
 import payouts
 import policy
@@ -35,14 +36,20 @@ ANSWERS = {
     "changed_tool": ("returned", [1], ["done"]),
     "changed_definition": ("returned", [1], ["done"]),
     "unconfirmed_definition": ("returned", [1], ["done"]),
+    "moved_destination": ("returned", [1], ["done"]),
     "made_by_hand": ("returned", [1], ["done"]),
+    "reworded": ("returned", [3], ["done", "done"]),
     "missing_result": ("skipped", [], ["done", "skipped"]),
     "stricter_rule": ("returned", [1], ["done"]),
     "expired_approval": ("returned", [1], ["done"]),
     "reopened_gate": ("returned", [], []),
 }
-# The schema that the agent sends, where it is not that of the proposal.
-SCHEMAS = {"changed_tool": questions.CHANGED_SCHEMA, "changed_definition": questions.OTHER_DEFINITION}
+# What the agent says about the tool, where it differs from the proposal.
+TOOLS = {
+    "changed_tool": {"schema": questions.CHANGED_SCHEMA},
+    "changed_definition": {"schema": questions.OTHER_DEFINITION},
+    "moved_destination": effects.MOVED_TOOL,
+}
 
 
 def expect(what: str, found: object, expected: object) -> None:
@@ -120,7 +127,7 @@ class Proof(Sample):
             client.decide("hana", questions.try_to_pay(client, run), "returned", note="Checked.")
         if answer != "cancelled":
             expect(f"the actions that are made after {kind}", self.pay(kind, run), to_make)
-        if kind == "made_by_hand":
+        if kind in ("made_by_hand", "reworded"):
             client.decide("fin", run, "approved")
         actions = client.admin("GET", f"/runs/{run}/actions")["actions"]
         expect(f"the actions of {kind}", [action["state"] for action in actions], states)
@@ -136,10 +143,11 @@ class Proof(Sample):
             expect("the result of the repeated call", repeat.get("recorded", {}).get("result"), "T-3")
         else:
             made = [action["action"] for action in claim["extensions"]["tools"]["actions"]["make"]]
-        schema = SCHEMAS.get(kind, payouts.SCHEMA)
+        tool = TOOLS.get(kind, {"schema": payouts.SCHEMA})
         for action in made:
-            payouts.make(client, token, action, schema=schema)
-            client.refuse("conflict", "agent", "quorate_begin_action", token=token, action=action, schema=schema)
+            call = client.write("agent", "quorate_begin_action", token=token, action=action, **tool)["call"]
+            client.write("agent", "quorate_end_call", token=token, call=call, outcome="done", result='{"id":"T-1"}')
+            client.refuse("conflict", "agent", "quorate_begin_action", token=token, action=action, **tool)
         payouts.submit(client, token)
         return made
 

@@ -6,7 +6,7 @@ use crate::client::Client;
 use crate::payouts::{self, OWNER, SCHEMA, SECOND_OWNER, accept, pay, transfer};
 use crate::sample::{Sample, list, text};
 use crate::work::{attempt, decide, open_item, submit, write};
-use crate::{Start, answers, audit, policy, questions};
+use crate::{Start, answers, audit, effects, policy, questions};
 
 /// The unprotected processes that have limits with a period.
 const LIMITED: [&str; 4] = ["payout", "paused-payout", "reviewed-payout", "strict-payout"];
@@ -34,6 +34,9 @@ pub async fn continue_to_work(sample: &Sample, client: &Client, start: Start) {
     if let Some(recorded) = recorded_policy {
         policy::holds(client, recorded, start).await;
         second_effect_needs_a_second_owner(client, &runs["wantedAgain"]).await;
+    }
+    if let Some(recorded) = sample.recording.get("effects") {
+        effects::hold(client, recorded, start).await;
     }
     questions::answer_each(client, &sample.recording["questions"]).await;
     proposals_are_made(client, runs, start).await;

@@ -29,6 +29,11 @@ async fn release_5ba5ae0() {
     waits_for_its_release(&Sample::unpack("5ba5ae0", "held-restore")).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn release_0fa0bb6() {
+    waits_for_its_release(&Sample::unpack("0fa0bb6", "held-restore")).await;
+}
+
 async fn waits_for_its_release(sample: &Sample) {
     let (services, data) = (Services::start().await, sample.path("data"));
     let held = &sample.recording["held"];
@@ -51,6 +56,10 @@ async fn waits_for_its_release(sample: &Sample) {
     // From feature level 5 on, a restore records the URL of its store, and that folder is gone.
     let asked = sample.recording.get("questions");
     let release = if asked.is_some() { "/restore/take-over" } else { "/retention/resume" };
+    // 0.6.0 has stored a refusal that does not name the lost store, so the first attempt may not override it.
+    if asked.is_some_and(|asked| list(asked).iter().any(|question| question["kind"] == "reworded_after_restore")) {
+        assert_eq!(client.status("ops", "POST", release, "").await, 409);
+    }
     client.send(&json!({ "method": "POST", "path": release })).await;
     assert_eq!(client.get("/restore").await["held"], false);
     payments::pay_once(client, &payments::claim(client, &held["unpaid"]).await).await;

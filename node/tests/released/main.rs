@@ -11,6 +11,7 @@ mod bindings;
 mod client;
 mod comments;
 mod controls;
+mod effects;
 mod figures;
 mod files;
 mod held_restore;
@@ -65,6 +66,7 @@ releases! {
     release_32dd042 "32dd042": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
     release_5427eaf "5427eaf": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
     release_5ba5ae0 "5ba5ae0": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
+    release_0fa0bb6 "0fa0bb6": continues_where_it_stopped, continues_years_later, is_restored_from_its_backup;
 }
 
 /// How a test has started the nodes of a sample.

@@ -76,4 +76,5 @@ purged_logs! {
     release_32dd042 "32dd042";
     release_5427eaf "5427eaf";
     release_5ba5ae0 "5ba5ae0";
+    release_0fa0bb6 "0fa0bb6";
 }

@@ -13,6 +13,7 @@ use crate::work::{decide, open_item, submit, write};
 const CHANGED_SCHEMA: &str = "schema-2";
 /// An agent sends this if its definition of the tool is not the proposer's.
 const OTHER_DEFINITION: &str = "differs:schema-1";
+const OTHER_DESTINATION: &str = "https://other-bank.example.com/mcp";
 
 pub async fn are_open(client: &Client, questions: &Value) {
     for question in list(questions) {
@@ -86,6 +87,17 @@ async fn answer(client: &Client, question: &Value) -> &'static [&'static str] {
             accept(client, "fin", run, "approved").await;
             states
         }
+        "reworded" => {
+            allow_reworded(client, run, 3).await;
+            // The list leaves out the skipped action, which is no longer proposed.
+            &["done", "done"]
+        }
+        "reworded_after_restore" => {
+            payouts::confirm_run(client, run).await;
+            allow_reworded(client, run, 1).await;
+            &["done"]
+        }
+        "moved_destination" => allow_other_destination(client, run).await,
         "limit_once_for" => {
             skip(client, run).await;
             assert_eq!(pay(client, run, SCHEMA).await, [2]);
@@ -100,14 +112,7 @@ async fn answer(client: &Client, question: &Value) -> &'static [&'static str] {
             payouts::cancel(client, run).await;
             &["not_made"]
         }
-        "reopened_gate" => {
-            accept(client, OWNER, run, "returned").await;
-            let token = &payouts::claim(client, run, "pay").await["token"];
-            let repeat = payouts::propose(client, token, payouts::transfer("reopened gate", "reopened gate")).await;
-            assert_eq!(repeat["recorded"]["result"], "T-3", "{repeat}");
-            submit(client, &json!("pay"), token).await;
-            &[]
-        }
+        "reopened_gate" => repeat_after_block(client, run).await,
         // A second restore came after the question.
         "limit_restored" | "announced_and_limit_restored" => {
             payouts::confirm_run(client, run).await;
@@ -135,6 +140,33 @@ async fn allow(client: &Client, run: &Value, schema: &str) -> &'static [&'static
     accept(client, OWNER, run, "returned").await;
     assert_eq!(pay(client, run, schema).await, [1]);
     &["done"]
+}
+
+/// A review follows the payment.
+async fn allow_reworded(client: &Client, run: &Value, action: u32) {
+    accept(client, OWNER, run, "returned").await;
+    assert_eq!(pay(client, run, SCHEMA).await, [action]);
+    accept(client, "fin", run, "approved").await;
+}
+
+async fn allow_other_destination(client: &Client, run: &Value) -> &'static [&'static str] {
+    accept(client, OWNER, run, "returned").await;
+    let token = &payouts::claim(client, run, "pay").await["token"];
+    let schema = format!("same:{SCHEMA}");
+    let request = json!({ "token": token, "action": 1, "schema": schema, "destination": OTHER_DESTINATION });
+    payouts::make_once(client, "agent", &request).await;
+    submit(client, &json!("pay"), token).await;
+    &["done"]
+}
+
+/// The run has a recorded call, and no action.
+async fn repeat_after_block(client: &Client, run: &Value) -> &'static [&'static str] {
+    accept(client, OWNER, run, "returned").await;
+    let token = &payouts::claim(client, run, "pay").await["token"];
+    let repeat = payouts::propose(client, token, payouts::transfer("reopened gate", "reopened gate")).await;
+    assert_eq!(repeat["recorded"]["result"], "T-3", "{repeat}");
+    submit(client, &json!("pay"), token).await;
+    &[]
 }
 
 async fn assert_may_not_allow(client: &Client, person: &str, run: &Value) {

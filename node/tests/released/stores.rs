@@ -44,6 +44,11 @@ async fn release_5ba5ae0() {
     a_restore_finds_the_announcements(&mut Sample::unpack("5ba5ae0", "one-node")).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn release_0fa0bb6() {
+    a_restore_finds_the_announcements(&mut Sample::unpack("0fa0bb6", "one-node")).await;
+}
+
 /// The release has announced a call before a limit stopped it. A restored cluster cannot know that the call was not made later.
 async fn a_restore_finds_the_announcements(sample: &mut Sample) {
     restore(sample);

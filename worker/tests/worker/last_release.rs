@@ -71,8 +71,7 @@ async fn the_waiting_calls_of_its_gateway_are_made_after_the_upgrade() {
     assert_eq!(agent.ask(PAY, payment).await.id(), waiting.id());
     site.finish(&agent, &waiting).await.ok();
     site.finish(&agent, &agent.ask(PAY, json!({ "order": "B", "amount": 5 })).await).await.ok();
-    // That release has sorted the arguments before the approver saw them.
-    assert_eq!(site.shop.payments(), [r#""amount":48,"order":"A""#, r#""order":"B","amount":5"#]);
+    assert_eq!(site.shop.payments(), [r#""order":"A","amount":48"#, r#""order":"B","amount":5"#]);
 }
 
 async fn upgrade(fixture: &mut Fixture) {
