@@ -2,8 +2,7 @@
 # A new check gets a row in scripts/test, and a new benchmark one in tests/bench/run. Neither gets a target.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
-RELEASED_TARGETS := scripts/released-targets.mk
-TARGETS := $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' Makefile $(RELEASED_TARGETS))
+TARGETS := $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' Makefile)
 .PHONY: $(TARGETS)
 
 # Only the command line sets NAME, because some systems have the machine's name in that variable.
@@ -58,7 +57,6 @@ help: ## List these targets
 
 help-all: ## List all targets, in groups
 	@$(LIST_TARGETS) Makefile
-	@printf '\nThe targets of earlier releases still work. %s has their new names.\n' $(RELEASED_TARGETS)
 
 ##@ Others
 
@@ -70,5 +68,3 @@ fuzz: setup ## Fuzz the parsers and the API (LIMIT_S=60, ARGS=statement, FULL=1)
 
 test-kubernetes: ## Operate the Helm chart on a real Kubernetes cluster, and check all writes (LIMIT_S=900)
 	@tests/system/kubernetes/test $(ARGS)
-
-include $(RELEASED_TARGETS)

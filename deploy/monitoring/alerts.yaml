@@ -146,14 +146,12 @@ groups:
           runbook_url: docs/operators/runbooks.md#the-backup-fails
 
       - alert: QuorateAnnouncementsFail
-        # The second part is for nodes of release 0.4.0.
         expr: |
           max by (namespace, job, reason) (quorate_blocked{reason=~"store_fails|earlier_store|store_emptied|no_create_only"}) == 1
-          or on (namespace, job) sum by (namespace, job) (increase(quorate_announcements_total{outcome="failed"}[3m])) > 0
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: Actions wait, because their intent records cannot be written to the store of the backup{{ with $labels.reason }} ({{ . }}){{ end }}
+          summary: Actions wait, because their intent records cannot be written to the store of the backup ({{ $labels.reason }})
           runbook_url: docs/operators/runbooks.md#announcements-fail
 
       - alert: QuorateClusterUnconfirmed
@@ -182,7 +180,7 @@ groups:
           summary: "Runs that write nothing after a restore, until an owner confirms them: at least {{ $value }}"
           runbook_url: docs/operators/runbooks.md#restored-runs-wait
 
-      # These two metrics equal the reasons of quorate_blocked, and older nodes have them, too.
+      # These two metrics equal the reasons of quorate_blocked.
       - alert: QuorateClusterHeld
         expr: max by (namespace, job) (quorate_held) == 1
         for: 5m

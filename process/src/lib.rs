@@ -12,7 +12,6 @@ pub mod workflow;
 pub mod yaml_file;
 
 mod capabilities;
-mod deprecated;
 mod fields;
 mod issue_list;
 mod issues;
@@ -25,8 +24,6 @@ mod validate;
 mod yaml;
 
 pub use capabilities::ServerCapabilities;
-#[allow(deprecated, reason = "released names")]
-pub use deprecated::{CHECK, Offer, PARALLEL, person_valid, shown};
 pub use issue_list::{ISSUES_BYTES_MAX, ISSUES_MAX, IssueList, truncate_for_issue};
 pub use lookup::{CHECK_PROFILE, PARALLEL_PROFILE, WORKFLOW_PROFILE};
 pub use model::*;

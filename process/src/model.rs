@@ -75,7 +75,6 @@ pub struct Fields {
     /// The declared fields in file order.
     pub declared: Vec<Field>,
     /// The declaration as written in the file, or `None` if the file has no such key (REQ-NULL).
-    #[doc(alias = "written")]
     pub source: Option<Object>,
 }
 
@@ -85,7 +84,6 @@ pub struct Field {
     /// The key under which callers send the value.
     pub name: String,
     /// Decides which values are valid.
-    #[doc(alias = "shape")]
     pub schema: ValueSchema,
 }
 
@@ -101,10 +99,6 @@ pub struct ValueSchema {
     /// The type and constraints of each list element, or `None` if elements may be anything.
     pub items: Option<Box<ValueSchema>>,
 }
-
-/// The former name of [`ValueSchema`].
-#[deprecated(note = "use `ValueSchema`")]
-pub type Shape = ValueSchema;
 
 /// The type of a field (§2.3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -23,7 +23,7 @@ from typing import NoReturn
 
 from parts import print_parts
 from progress import Progress
-from table import PART_ALIASES, Check, current_name, read_table
+from table import Check, read_table
 
 SKIPPED = re.compile(r"^skipped: (.+)$", re.MULTILINE)
 # Lower case only: the "Total:" of the MCP suite includes scenarios that do not apply. Its exit status judges the rest.
@@ -221,13 +221,7 @@ def parse_options(checks: list[Check]) -> argparse.Namespace:
     for level, command in {"quick": "make test", "ci": ".ci/run", "release": "make test-release"}.items():
         levels.add_argument(f"--{level}", dest="level", action="store_const", const=level, help=f"those of {command}")
     parts = dict.fromkeys(check.heading.part for check in checks)
-    parser.add_argument(
-        "--part",
-        action="append",
-        type=lambda name: PART_ALIASES.get(name, name),
-        choices=parts,
-        help="only this part of make test-release",
-    )
+    parser.add_argument("--part", action="append", choices=parts, help="only this part of make test-release")
     parser.add_argument("--rest", action="store_true", help="leave out the checks of make test")
     parser.add_argument("--progress", type=Path, metavar="FOLDER", help="record results there, and repeat no pass")
     parser.add_argument("--report", action="store_true", help="only print the results that --progress has recorded")
@@ -243,7 +237,6 @@ def parse_options(checks: list[Check]) -> argparse.Namespace:
         if options.names or not any(options.direct[:1]):
             parser.error("name one check, as in make check NAME=backup-s3; scripts/test --release --list names all")
         options.names = options.direct[:1]
-    options.names = [current_name(name, checks) for name in options.names]
     if options.report and not options.progress:
         parser.error("--report needs --progress")
     options.level = options.level or ("release" if options.names or options.part or options.list_parts else "all")

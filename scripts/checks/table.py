@@ -8,17 +8,12 @@ A row has a name, a time limit in seconds and a command. A heading applies to th
     [release worker]  the level, and the part of `make test-release`
 """
 
-import re
 import sys
 from dataclasses import dataclass
-from pathlib import Path
 
 # Each level includes the ones before it.
 LEVELS = ("quick", "ci", "all", "release")
 DEFAULT_PART = "ci"
-# Other names that `--part` accepts.
-PART_ALIASES = {"coverage": "simulation", "mutants": "planted-bugs"}
-RELEASED_TARGETS = Path(__file__).resolve().parent.parent / "released-targets.mk"
 
 
 @dataclass(frozen=True)
@@ -60,11 +55,3 @@ def read_table(text: str) -> list[Check]:
                 sys.exit(f"two checks have the name {name}; rename one")
             checks[name] = Check(name, int(limit_s), command, heading)
     return list(checks.values())
-
-
-def current_name(name: str, checks: list[Check]) -> str:
-    """Translates the name of a released `make` target, which was also the name of its check."""
-    if any(check.name == name for check in checks):
-        return name
-    aliases: dict[str, str] = dict(re.findall(r"^(\S+): check-(\S+)$", RELEASED_TARGETS.read_text(), re.MULTILINE))
-    return aliases.get(name, name)

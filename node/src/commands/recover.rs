@@ -41,7 +41,7 @@ pub(super) struct Recover {
     #[arg(long, value_name = "DIR")]
     from: Vec<PathBuf>,
     /// Create the new cluster. Never start another node of the old cluster again
-    #[arg(long, alias = "yes-lose-what-only-others-had")]
+    #[arg(long)]
     accept_data_loss: bool,
     /// Do not apply the cancellations, retirements, revocations, legal holds, erasures, stricter bindings and pauses that only the backup has
     #[arg(long)]

@@ -40,7 +40,6 @@ fn section(name: &str, command: &Command) -> String {
     if !rows.is_empty() {
         write!(text, "\n{TABLE_HEAD}{}", rows.concat()).unwrap();
     }
-    // Older commands are hidden in the help, and stand only here.
     let (links, sections): (Vec<_>, String) = command
         .get_subcommands()
         .map(|command| {

@@ -24,7 +24,6 @@ mod people;
 mod plain_http;
 mod records;
 mod rehearse;
-mod released_names;
 mod reload;
 mod robust;
 mod run_keys;

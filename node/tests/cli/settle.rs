@@ -55,7 +55,7 @@ async fn an_operator_settles_one_call_and_then_several() {
     assert_eq!(waiting(), 3);
     says(&format!("{settle} happened --note T-1 --yes --json"), "resumed");
     says(&format!("runs calls {one}"), "A person has said that it happened. Result: T-1");
-    says(&format!("runs free-call {one} pay 1 --reason r --yes --json"), "needs_second_person");
+    says(&format!("{settle} again --note Twice. --yes --json"), "needs_second_person");
 
     says("calls list --outcome done", &format!("{one} pay 1 in payout, by agent-1"));
     says("calls list --outcome done", "Reconciled by: ops@example.com");

@@ -33,7 +33,7 @@ async fn the_last_of_three_nodes_becomes_a_new_cluster() {
     cluster.wait_for_readiness(2, &["has not been compared", "no leader"]).await;
     cluster.kill(2);
     // The former name of --accept-data-loss.
-    let (status, output, error) = recover(&["--yes-lose-what-only-others-had"]);
+    let (status, output, error) = recover(&["--accept-data-loss"]);
     assert!(status == 0 && output.contains("is now a cluster of its own"), "{output}{error}");
 
     cluster.start(2);

@@ -68,12 +68,12 @@ async fn claim_after_call(client: &Client, payment: &Value, outcome: &str) -> Va
     claim
 }
 
-/// The recorded call counts until an operator frees it. Returns the idempotency key of the next call.
+/// The recorded call counts until an operator says that it did not happen. Returns the idempotency key of the next call.
 async fn free_and_pay(client: &Client, payment: &Value, outcome: &str) -> Value {
     let claim = claim_after_call(client, payment, outcome).await;
     assert_refused(client, &claim, APPROVED_AMOUNT).await;
-    let path = format!("/runs/{}/free-call", text(&payment["run"]));
-    let body = json!({ "step": "pay", "call": 1, "reason": "It had no effect." }).to_string();
+    let path = format!("/runs/{}/settle-call", text(&payment["run"]));
+    let body = json!({ "step": "pay", "call": 1, "answer": "not_happened", "note": "It had no effect." }).to_string();
     client.send(&json!({ "method": "POST", "path": path, "body": body, "key": path })).await;
     pay_once(client, &claim).await
 }

@@ -124,16 +124,17 @@ async fn start(web: &Web, headers: &HeaderMap, issuer: &str, path: &str) -> Resu
     let (attempt, url) = started.map_err(|error| web.refused(&error))?;
     let pending = Pending { attempt, path: path.to_owned(), expires: web.now().plus(ATTEMPT_TTL) };
     let text = web.api.sign_attempt(&codec::encode(&pending)).await?;
-    let [own, shared] = web.attempt_cookies(&pending.attempt.state);
+    let own = web.attempt_cookie(&pending.attempt.state);
     let mut cookies = vec![web.set_cookie(&own, &text, ATTEMPT_TTL.0 / 1000)];
-    let dropped = old_attempts(headers, &shared).into_iter().map(|name| web.set_cookie(name, "", 0));
-    add_if_room(&mut cookies, url.as_str(), dropped.chain([web.set_cookie(&shared, &text, ATTEMPT_TTL.0 / 1000)]));
+    let dropped =
+        old_attempts(headers, &web.cookie_name(ATTEMPT_COOKIE)).into_iter().map(|name| web.set_cookie(name, "", 0));
+    add_if_room(&mut cookies, url.as_str(), dropped);
     Ok(with_cookies(Redirect::to(url.as_str()).into_response(), cookies))
 }
 
 /// The names of the cookies that exceed [`ATTEMPTS_BYTES_MAX`].
-fn old_attempts<'a>(headers: &'a HeaderMap, shared: &str) -> Vec<&'a str> {
-    let attempts: Vec<_> = cookies(headers).filter(|(name, _)| name.starts_with(shared) && *name != shared).collect();
+fn old_attempts<'a>(headers: &'a HeaderMap, prefix: &str) -> Vec<&'a str> {
+    let attempts: Vec<_> = cookies(headers).filter(|(name, _)| name.starts_with(prefix)).collect();
     let (mut bytes, mut old) = (0, Vec::new());
     for (name, value) in attempts.into_iter().rev() {
         bytes += name.len() + value.len();
@@ -162,8 +163,8 @@ async fn finish(
     Query(answer): Query<Answer>,
 ) -> Result<Response, PageError> {
     web.rate_limit.wait_for_address(address.map(|address| address.0.0)).await;
-    let names = web.attempt_cookies(&answer.state);
-    let pending = match names.iter().find_map(|name| cookie(&headers, name)) {
+    let name = web.attempt_cookie(&answer.state);
+    let pending = match cookie(&headers, &name) {
         Some(text) => web.api.attempt(text).await?.and_then(|bytes| codec::decode::<Pending>(&bytes).ok()),
         None => None,
     };
@@ -178,7 +179,7 @@ async fn finish(
     let signed_in = web.authenticator.get().finish_sign_in(&attempt, &answer, &web.callback()).await;
     let SignedIn { caller, id_token } = signed_in.map_err(|error| web.refused(&error))?;
     let mut cookies = web.start_session(caller, Some(attempt.issuer)).await?;
-    cookies.extend(names.iter().map(|name| web.set_cookie(name, "", 0)));
+    cookies.push(web.set_cookie(&name, "", 0));
     let id_cookie = |token: &str| web.set_cookie_at("/sign-out", ID_COOKIE, token, 24 * 3600);
     let required = cookies.len();
     add_if_room(&mut cookies, &path, (id_token.len() <= ID_BYTES_MAX).then(|| id_cookie(&id_token)));
@@ -237,11 +238,10 @@ impl Web {
         caller.map_err(|error| PageError::internal(&error.to_string()))
     }
 
-    /// The names of an attempt's own cookie, and of a copy of the latest attempt, which is all that nodes of 896ce22 read.
-    fn attempt_cookies(&self, state: &str) -> [String; 2] {
-        let shared = self.cookie_name(ATTEMPT_COOKIE);
+    /// The name of the cookie of one sign-in attempt.
+    fn attempt_cookie(&self, state: &str) -> String {
         let id: String = state.chars().filter(char::is_ascii_alphanumeric).take(8).collect();
-        [format!("{shared}-{id}"), shared]
+        format!("{}-{id}", self.cookie_name(ATTEMPT_COOKIE))
     }
 
     /// The redirect address that operators register at the identity provider.

@@ -19,15 +19,5 @@ pub use text_size::{TextSize, measure};
 pub use value::Value;
 pub use write::{canonical, write_canonical};
 
-/// The former name of [`TextSize`].
-#[deprecated(note = "use `TextSize`")]
-pub type Size = TextSize;
-
-/// The former name of [`measure`].
-#[deprecated(note = "use `measure`")]
-pub fn size(text: &[u8]) -> TextSize {
-    measure(text)
-}
-
 #[cfg(test)]
 mod tests;

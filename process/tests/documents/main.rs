@@ -12,7 +12,6 @@ mod parallel;
 mod performance;
 #[path = "../../../node/testing/src/reference_data.rs"]
 mod reference_data;
-mod released_names;
 mod robustness;
 mod saved;
 mod split;

@@ -1,4 +1,4 @@
-"""Each released `make` target still leads to a command, and a direct run keeps that command's output."""
+"""Each `make` target leads to a command, and a direct run keeps that command's output."""
 
 import re
 import subprocess
@@ -18,26 +18,20 @@ def run_directly(table: str, *arguments: str) -> subprocess.CompletedProcess[str
     return subprocess.run(command, input=table, capture_output=True, text=True, timeout=60, check=False)
 
 
-class ReleasedTargets(unittest.TestCase):
+class Targets(unittest.TestCase):
     def test_each_one_resolves(self) -> None:
-        files = ROOT.glob("tests/released/*/interfaces/make.txt")
-        targets = {target for file in files for target in file.read_text().split()}
-        self.assertIn("cuts-proof", targets)
+        targets = re.findall(r"^  make (\S+)", output("make", "help-all"), re.MULTILINE)
+        self.assertIn("faults", targets)
         checks = output("scripts/test", "--release", "--list").split()
         benchmarks = re.findall(r"^  (\S+)", output("tests/bench/run", "help"), re.MULTILINE)
         for target in sorted(targets):
             with self.subTest(target):
                 commands = output("make", "--dry-run", "--no-print-directory", target)
                 self.assertNotIn("Nothing to be done", commands)
-                for name in re.findall(r"scripts/test --direct (\S+)", commands):
+                for name in re.findall(r"scripts/test --direct ([\w-]+)", commands):
                     self.assertIn(name, checks)
                 for name in re.findall(r"tests/bench/run (\S+)", commands):
                     self.assertIn(name, benchmarks)
-
-    def test_old_names_of_checks_are_aliases(self) -> None:
-        self.assertEqual(output("scripts/test", "--list", "cuts-proof"), "interrupted-payments\n")
-        # The target `week` runs `whole-week`, but a check of that name exists.
-        self.assertEqual(output("scripts/test", "--list", "week"), "week\n")
 
     def test_the_table_names_only_scripts_that_exist(self) -> None:
         text = (ROOT / "scripts/test").read_text() + (ROOT / "tests/bench/run").read_text()

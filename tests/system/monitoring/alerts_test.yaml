@@ -104,15 +104,15 @@ tests:
   - name: Announcements that keep failing cause an alert, and a single failure does not
     interval: 1m
     input_series:
-      - { series: 'quorate_announcements_total{job="q", instance="a", outcome="failed"}', values: 0+1x20 }
-      - { series: 'quorate_announcements_total{job="well", instance="b", outcome="failed"}', values: 0x4 1x15 }
+      - { series: 'quorate_blocked{job="q", instance="a", reason="store_fails"}', values: 1x20 }
+      - { series: 'quorate_blocked{job="well", instance="b", reason="store_fails"}', values: 0x8 1x2 0x8 }
     alert_rule_test:
       - alertname: QuorateAnnouncementsFail
         eval_time: 10m
         exp_alerts:
-          - exp_labels: { severity: critical, job: q }
+          - exp_labels: { severity: critical, job: q, reason: store_fails }
             exp_annotations:
-              summary: Actions wait, because their intent records cannot be written to the store of the backup
+              summary: Actions wait, because their intent records cannot be written to the store of the backup (store_fails)
               runbook_url: docs/operators/runbooks.md#announcements-fail
 
   - name: Missing replicas cause one alert, also while the leader changes

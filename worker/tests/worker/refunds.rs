@@ -150,10 +150,7 @@ async fn a_worker_that_is_killed_after_paying_leaves_the_step_to_a_person() {
         converse(&fixture, CONFIG, &[refund("A", 48, ACCOUNT), answers(&json!({ "escalate": "No." }))]).await;
     assert_contains(requests[1].last_text(), "its outcome is unknown");
     assert_eq!(ledger(&fixture).len(), 1);
-    assert_contains(
-        &fixture.operate(&["runs", "free-call", &run, "pay", "1", "--reason", "It bounced.", "--yes"]),
-        "no longer counts",
-    );
+    fixture.operate(&["runs", "settle-call", &run, "pay", "1", "not-happened", "--note", "It bounced.", "--yes"]);
     assert_contains(&fixture.story(&run), "It bounced.");
 }
 

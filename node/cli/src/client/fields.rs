@@ -2,7 +2,7 @@
 
 use agentprocess::FieldType;
 use agentprocess::json::{Object, Value};
-use anyhow::{anyhow, bail};
+use anyhow::{Context as _, anyhow, bail};
 use jiff::tz::TimeZone;
 use quorate_model::input::{self, FieldSpec, InputError};
 use quorate_model::view::{AsView, INPUTS_SCHEME, exact_object};
@@ -146,19 +146,12 @@ pub(crate) fn show(value: &Value) -> String {
     value.as_str().map_or_else(|| line(&value.to_string()), line)
 }
 
-/// The answer of `list_processes`.
 /// The inputs that a version declares, by default the latest one.
 pub(crate) async fn inputs_of_version(mcp: &Mcp, process: &str, version: Option<u32>) -> anyhow::Result<Object> {
     let Some(version) = version else { return inputs_of(mcp, process).await };
-    if let Some(text) = mcp.resource(&format!("{INPUTS_SCHEME}{process}/{version}")).await? {
-        return Ok(exact_object(&mut serde_json::Deserializer::from_str(&text))?);
-    }
-    // An older server can still start it.
-    let latest = inputs_of(mcp, process).await?;
-    eprintln!(
-        "warning: the server does not list the inputs of version {version}; they are read as in the latest version"
-    );
-    Ok(latest)
+    let text = mcp.resource(&format!("{INPUTS_SCHEME}{process}/{version}")).await?;
+    let text = text.with_context(|| format!("{} has no version {version}, or it is retired", line(process)))?;
+    Ok(exact_object(&mut serde_json::Deserializer::from_str(&text))?)
 }
 
 /// The inputs that the latest version of a process declares.

@@ -21,7 +21,7 @@ pub(crate) async fn upload(mcp: &Mcp, run: &str, file: &Path) -> anyhow::Result<
     store(mcp, Some(run), file, bytes).await
 }
 
-/// The names of the inputs that are bound as files. An older server has none.
+/// The names of the inputs that are bound as files.
 pub(crate) async fn file_inputs(mcp: &Mcp, process: &str) -> anyhow::Result<BTreeSet<String>> {
     let text = mcp.resource(&format!("{FILE_INPUTS_SCHEME}{process}")).await?;
     Ok(text.map(|text| serde_json::from_str(&text)).transpose()?.unwrap_or_default())

@@ -192,9 +192,6 @@ async fn remove(client: &Client, node: u64, yes: bool, is_final: bool) -> anyhow
         confirm_removal(&plan, node)?;
     }
     let status: ClusterStatus = client.get("/cluster").await?;
-    // An older server would ignore the option.
-    let knows_final = status.nodes.iter().any(|node| node.rejoins.is_some());
-    ensure!(knows_final || !is_final, "this server is too old for --final; nothing was removed");
     let path = format!("/cluster/nodes/{node}{}", if is_final { "?final=true" } else { "" });
     client.run(Method::DELETE, &path, "", |_: &Removed| println!("{}", removed_text(&plan, node))).await?;
     let rejoins = status.nodes.iter().find(|status| status.node == node).and_then(|status| status.rejoins);

@@ -84,11 +84,6 @@ impl Wait {
         }
         match serde_json::from_str::<ErrorBody>(&text) {
             Ok(error) => Err(print_error_body(&error, client.json)),
-            Err(_) if status == StatusCode::NOT_FOUND => {
-                bail!(
-                    "the server has no gate; use its administration address (admin_listen), and upgrade it if it is older than this command"
-                )
-            }
             Err(_) => bail!("the server returned {status}{}", other_error(status, &text)),
         }
     }

@@ -69,12 +69,6 @@ enum ProcessCommand {
         /// One column for all performers, for phones and documents
         #[arg(long)]
         narrow: bool,
-        /// With this option, `map NAME` is the former name of `bind NAME`
-        #[arg(long, value_name = "N", hide = true, requires = "roles", conflicts_with = "narrow")]
-        version: Option<u32>,
-        #[arg(long = "role", value_name = "ROLE=GROUP", value_parser = parse_role)]
-        #[arg(hide = true, requires = "version", conflicts_with = "narrow")]
-        roles: Vec<(String, String)>,
     },
     #[command(after_help = who(Operations::apply_process))]
     Apply(self::bindings::Apply),
@@ -174,19 +168,13 @@ impl Process {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         // Not opened for `check`, `try` and `map`, which need no server.
         let client = || self.connection.open();
-        if matches!(
-            self.command,
-            ProcessCommand::Check { .. } | ProcessCommand::Try(_) | ProcessCommand::Map { version: None, .. }
-        ) {
+        if matches!(self.command, ProcessCommand::Check { .. } | ProcessCommand::Try(_) | ProcessCommand::Map { .. }) {
             self.connection.ignore_server();
         }
         match self.command {
             ProcessCommand::Check { path } => ProcessFile::read(&path)?.check(&path, self.connection.json),
             ProcessCommand::Try(rehearsal) => rehearsal.run(self.connection.json),
-            ProcessCommand::Map { path: name, version: Some(version), roles, .. } => {
-                bind(&client()?, &name.to_string_lossy(), version, role_map(roles)?, None).await
-            }
-            ProcessCommand::Map { path, narrow, .. } => {
+            ProcessCommand::Map { path, narrow } => {
                 let process = ProcessFile::read(&path)?.document(self.connection.json)?.process;
                 self.connection.ignore_json("the map is SVG");
                 let (rules, _) = self::bindings::read_rules(&path, &process)?.unwrap_or_default();

@@ -3,8 +3,7 @@
 use anyhow::{Context, bail, ensure};
 use clap::{Args, Subcommand};
 use quorate_model::admin::{
-    EndClaimRequest, EndedClaim, EscalationGroup, EscalationGroups, FreeCallRequest, FreedCall, ReturnGroupRequest,
-    ReturnedGroup,
+    EndClaimRequest, EndedClaim, EscalationGroup, EscalationGroups, ReturnGroupRequest, ReturnedGroup,
 };
 use quorate_model::sentence::quantity;
 use quorate_proto::RunId;
@@ -29,38 +28,6 @@ pub(crate) enum GiveBack {
     /// End the claim of an agent that hangs or is gone, so that another one gets the step at once
     #[command(after_help = who(Operations::end_claim))]
     EndClaim(EndClaim),
-    /// Let a recorded tool call no longer count. Prefer `settle-call`, which also moves the step on
-    #[command(hide = true, after_help = who(Operations::free_call))]
-    FreeCall(FreeCall),
-}
-
-#[derive(Args)]
-pub(crate) struct FreeCall {
-    /// Id of the run
-    run: String,
-    /// Id of the step
-    step: String,
-    /// Number of the call, from `quorate runs show`
-    call: u32,
-    /// Why. The audit log and the run's record show it
-    #[arg(long, value_name = "TEXT")]
-    reason: String,
-    /// Do not ask
-    #[arg(long)]
-    yes: bool,
-}
-
-impl FreeCall {
-    async fn run(self, client: &Client) -> anyhow::Result<()> {
-        let Self { run, step, call, reason, yes } = self;
-        let run = run_id(&run)?;
-        confirm(&format!("Free call {call} of step {step}? If it took effect, that effect can happen twice."), yes)?;
-        let request = serde_json::to_string(&FreeCallRequest { step, call, reason })?;
-        let print = |freed: &FreedCall| {
-            println!("Call {} no longer counts. Step {} can execute another.", freed.call, freed.step);
-        };
-        client.run(Method::POST, &format!("/runs/{run}/free-call"), request, print).await
-    }
 }
 
 #[derive(Args)]
@@ -104,7 +71,6 @@ impl GiveBack {
             Self::Escalations => client.run(Method::GET, "/escalations", "", print_groups).await,
             Self::Return(command) => command.run(client).await,
             Self::EndClaim(command) => command.run(client).await,
-            Self::FreeCall(command) => command.run(client).await,
         }
     }
 }

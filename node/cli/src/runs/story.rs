@@ -20,7 +20,7 @@ pub(crate) async fn journal(mcp: &Mcp, run: &str) -> Journal {
 }
 
 async fn read_journal(mcp: &Mcp, run: &str) -> anyhow::Result<Journal> {
-    // Agents and older servers have none.
+    // Agents have none.
     let Some(text) = mcp.resource(&format!("{}{run}", Journal::SCHEME)).await? else { return Ok(Journal::default()) };
     Ok(Journal::from_json_text(text.as_bytes())?)
 }

@@ -20,7 +20,7 @@ pub(crate) async fn context(mcp: &Mcp, run: &str) -> RunContext {
 }
 
 pub(crate) async fn read_context(mcp: &Mcp, run: &str) -> anyhow::Result<RunContext> {
-    // Agents and older servers have none.
+    // Agents have none.
     let Some(text) = mcp.resource(&format!("{}{run}", RunContext::SCHEME)).await? else {
         return Ok(RunContext::default());
     };

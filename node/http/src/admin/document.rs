@@ -21,10 +21,6 @@ const COMMON_RESPONSES: [(&str, &str, &str); 4] = [
     ),
 ];
 
-/// Former and current names of schemas. Generated clients use them as names of types.
-const RENAMED_SCHEMAS: [(&str, &str); 3] =
-    [("Advance", "AdvanceClockRequest"), ("DoorBody", "TokenErrorBody"), ("Standing", "TestClock")];
-
 fn idempotency_key() -> Parameter {
     let description = "A text that the client chooses for each change, such as a UUID. If it retries a request with the same key, \
                        the change takes effect once. With another body, it is refused. The server remembers the last 1024 changes.";
@@ -48,9 +44,6 @@ pub(super) fn finish(mut document: OpenApi) -> OpenApi {
     let components = document.components.get_or_insert_default();
     components.add_security_scheme("bearer", SecurityScheme::Http(bearer));
     components.schemas.insert(TokenErrorBody::name().into_owned(), TokenErrorBody::schema());
-    for (former, current) in RENAMED_SCHEMAS {
-        components.schemas.insert(former.to_owned(), Ref::from_schema_name(current).into());
-    }
     for item in document.paths.paths.values_mut() {
         for change in [&mut item.put, &mut item.post, &mut item.delete].into_iter().flatten() {
             // The test clock is not in the catalog, which remembers the changes. A rehearsal changes nothing.

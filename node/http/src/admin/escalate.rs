@@ -5,8 +5,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use quorate_model::admin::{
-    EndClaimRequest, EndedClaim, ErrorBody, EscalateRequest, EscalatedStep, EscalationGroups, FreeCallRequest,
-    FreedCall, ReturnGroupRequest, ReturnedGroup,
+    EndClaimRequest, EndedClaim, ErrorBody, EscalateRequest, EscalatedStep, EscalationGroups, ReturnGroupRequest,
+    ReturnedGroup,
 };
 use quorate_service::operations::{Inspector, Owner};
 
@@ -52,26 +52,6 @@ pub(super) async fn end_claim(
     JsonChange(id, request): JsonChange<EndClaimRequest>,
 ) -> Result<Json<EndedClaim>, AdminError> {
     Ok(Json(admin.operations.end_claim(&caller, id, &run, request).await?))
-}
-
-/// Lets a recorded tool call no longer count, so that its step can execute another. Prefer `settle-call`, which also moves the step on.
-#[utoipa::path(
-    post, path = "/admin/v1/runs/{run}/free-call", tag = "runs", params(("run" = String, Path, description = "Id of the run")),
-    request_body = FreeCallRequest,
-    responses(
-        (status = 200, body = FreedCall),
-        (status = 404, body = ErrorBody, description = "There is no such run, step or call"),
-        (status = 409, body = ErrorBody, description = "The call is running or freed, a second person must agree, the run has ended, or an upgrade is not complete"),
-        (status = 422, body = ErrorBody),
-    )
-)]
-pub(super) async fn free_call(
-    State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Owner>,
-    PathParams(run): PathParams<String>,
-    JsonChange(id, request): JsonChange<FreeCallRequest>,
-) -> Result<Json<FreedCall>, AdminError> {
-    Ok(Json(admin.operations.free_call(&caller, id, &run, request).await?))
 }
 
 /// Groups the open escalations by process, step and note.

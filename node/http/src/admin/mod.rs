@@ -152,7 +152,6 @@ fn routes_with_docs() -> OpenApiRouter<Arc<Admin>> {
         .routes(routes!(runs::erase))
         .routes(routes!(escalate::escalate))
         .routes(routes!(escalate::end_claim))
-        .routes(routes!(escalate::free_call))
         .routes(routes!(call_list::list_calls))
         .routes(routes!(call_list::export_calls))
         .routes(routes!(calls::unsettled_calls))

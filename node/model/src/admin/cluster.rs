@@ -1,6 +1,4 @@
 //! Bodies of the cluster API.
-//!
-//! A server always sends the deprecated fields. They are `None` only where a command reads an answer of release 896ce22.
 
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -15,10 +13,6 @@ pub struct ClusterStatus {
     pub cluster: Option<String>,
     /// Number of the node that answers.
     pub answered_by: u64,
-    /// The former name of `answeredBy`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(deprecated, required, value_type = u64)]
-    pub asked: Option<u64>,
     pub nodes: Vec<NodeStatus>,
     pub groups: Vec<GroupStatus>,
     /// `null` while the catalog is unavailable.
@@ -95,7 +89,7 @@ pub struct NodeStatus {
     /// The feature levels that its release supports. Empty if it does not answer.
     #[serde(default)]
     pub feature_levels: Vec<u32>,
-    /// Its version. `null` if it is not connected, or has version 0.1.0.
+    /// Its version. `null` if it is not connected.
     pub version: Option<String>,
     /// The commit that it was built from, or `unknown`. `null` if `version` is.
     pub commit: Option<String>,
@@ -124,10 +118,6 @@ pub struct GroupStatus {
     pub learners: Vec<u64>,
     /// The nodes that should vote, according to the planner. Empty for a single node.
     pub planned_voters: Vec<u64>,
-    /// The former name of `plannedVoters`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(deprecated, required, value_type = Vec<u64>)]
-    pub wanted: Option<Vec<u64>>,
     /// Index of the leader's last log entry. Without a leader, the highest known index.
     pub last: u64,
     /// The replicas on reachable nodes.
@@ -276,10 +266,6 @@ pub struct ShardPlan {
     pub shard: u16,
     /// The nodes that should have its replicas.
     pub planned: Vec<u64>,
-    /// The former name of `planned`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(deprecated, required, value_type = Vec<u64>)]
-    pub wanted: Option<Vec<u64>>,
     /// The nodes that vote now. `null` if the shard has no leader.
     pub voters: Option<Vec<u64>>,
 }
@@ -334,7 +320,7 @@ pub struct Drained {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct NodeDiagnostics {
     pub version: String,
-    /// The commit that it was built from, or `unknown`. Nodes of version 0.1.0 do not report it.
+    /// The commit that it was built from, or `unknown`.
     pub commit: Option<String>,
     /// Without secrets.
     pub settings: serde_json::Value,

@@ -118,21 +118,3 @@ pub struct EndedClaim {
     pub holder: Option<String>,
     pub dry_run: bool,
 }
-
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct FreeCallRequest {
-    /// Id of the step.
-    pub step: String,
-    /// The number of the call in its step, from 1.
-    pub call: u32,
-    /// The run and the audit log show it.
-    pub reason: String,
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct FreedCall {
-    pub run: String,
-    pub step: String,
-    pub call: u32,
-}

@@ -1,6 +1,6 @@
 //! The sections `protected` and `second_person`.
 //!
-//! `protected: full` sets both. Exports have the two fields instead, since released clients read them.
+//! `protected: full` sets both. They are independent rules, so exports have the two fields instead.
 
 use agentprocess::json::Value;
 use agentprocess::{Assignee, StepKind};

@@ -22,7 +22,7 @@ use quorate_raft::raft::{RaftGroups, ReplicaStats};
 /// Name, help text and value of a metric for each group or peer.
 type MetricOf<T> = (&'static str, &'static str, fn(&T) -> u64);
 
-const GROUP_GAUGES: [MetricOf<ReplicaStats>; 8] = [
+const GROUP_GAUGES: [MetricOf<ReplicaStats>; 6] = [
     ("group_term", "Term of the group", |stats| stats.term),
     ("group_log_last", "Index of the last entry of the group's log", |stats| stats.last),
     ("group_log_applied", "Index of the last applied entry of the group's log", |stats| stats.applied),
@@ -35,11 +35,9 @@ const GROUP_GAUGES: [MetricOf<ReplicaStats>; 8] = [
     ("group_state_mismatch", "Whether the replica's state differs from other replicas and may be wrong", |stats| {
         u64::from(stats.differs)
     }),
-    ("group_checked", "Deprecated: use quorate_group_last_verified", |stats| stats.checked),
-    ("group_differs", "Deprecated: use quorate_group_state_mismatch", |stats| u64::from(stats.differs)),
 ];
 
-const PEER_GAUGES: [MetricOf<PeerStats>; 6] = [
+const PEER_GAUGES: [MetricOf<PeerStats>; 4] = [
     ("peer_connected", "Whether this node is connected to the peer", |stats| u64::from(stats.disconnected.is_none())),
     ("peer_relayed", "Whether this node reaches the peer only through another node", |stats| {
         u64::from(stats.broken_link.is_some())
@@ -50,11 +48,10 @@ const PEER_GAUGES: [MetricOf<PeerStats>; 6] = [
     ("peer_waiting_requests", "Requests that wait for a response of the peer", |stats| {
         u64::try_from(stats.pending_requests).unwrap_or(u64::MAX)
     }),
-    ("peer_connects", "Deprecated: use quorate_peer_connections_total", |stats| stats.connects),
-    ("peer_sent_bytes", "Deprecated: use quorate_peer_sent_bytes_total", |stats| stats.sent_bytes),
 ];
 
-const PEER_COUNTERS: [MetricOf<PeerStats>; 2] = [
+const PEER_COUNTERS: [MetricOf<PeerStats>; 3] = [
+    ("peer_sent_bytes", "Size of the requests that were sent to the peer", |stats| stats.sent_bytes),
     ("peer_connections", "How often this node has connected to the peer", |stats| stats.connects),
     ("peer_sent_messages", "Messages that were sent to the peer, each with all waiting requests", |stats| {
         stats.sent_messages
@@ -163,7 +160,6 @@ impl Collector for NodeMetrics {
         encode_metric(encoder, "cannot_restart", help, None, &ConstGauge::new(i64::from(self.cannot_restart())))?;
         let unfit = self.unfit.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let reasons = UnfitReason::ALL.map(|reason| (reason.name().to_owned(), i64::from(unfit.contains_key(&reason))));
-        encode_gauges(encoder, "node_aside", "Deprecated: use quorate_node_unfit", "matter", reasons.clone())?;
         encode_gauges(encoder, "node_unfit", "Whether this node should not lead, by reason", "reason", reasons)?;
         self.peers.as_ref().map_or(Ok(()), |peers| encode_peers(encoder, peers, &all))
     }
@@ -180,12 +176,6 @@ fn encode_peers(encoder: &mut DescriptorEncoder, peers: &Peers, groups: &[Replic
         for stats in &all {
             ConstCounter::new(value(stats)).encode(family.encode_family(&[("peer", stats.peer)])?)?;
         }
-    }
-    // A counter without its type: OpenMetrics forbids a counter `x_total` beside a gauge `x`, and both names are released.
-    let help = "Size of the requests that were sent to the peer";
-    let mut family = encoder.encode_descriptor("peer_sent_bytes_total", help, None, MetricType::Unknown)?;
-    for stats in &all {
-        ConstGauge::new(saturate(stats.sent_bytes)).encode(family.encode_family(&[("peer", stats.peer)])?)?;
     }
     let help = "How far the peer's clock is ahead of this node's, in milliseconds";
     let skews = peers.skews().into_iter().map(|(peer, skew)| (peer.to_string(), skew.ahead_ms));

@@ -203,7 +203,6 @@ fn cluster_status(
     ClusterStatus {
         cluster,
         answered_by: this_node,
-        asked: Some(this_node),
         nodes,
         groups: groups.collect(),
         feature_level: None,
@@ -245,7 +244,6 @@ fn group_status(group: GroupId, replicas: &[(u64, ReplicaStats)], planned: Optio
         term,
         voters: members(ReplicaStats::agreed_voters),
         learners: members(|stats| stats.learners.clone()),
-        wanted: Some(planned_voters.clone()),
         planned_voters,
         last,
         replicas: replicas.iter().map(replica).collect(),
@@ -267,7 +265,6 @@ async fn cluster_plan(groups: Arc<RaftGroups>) -> Result<ClusterPlan, Unavailabl
     let shards = input.placement.iter().map(|(shard, planned)| ShardPlan {
         shard: *shard,
         planned: planned.iter().copied().collect(),
-        wanted: Some(planned.iter().copied().collect()),
         voters: input.voters.get(shard).map(|voters| voters.iter().copied().collect()),
     });
     let replicas = |node: u64| input.placement.values().filter(|replicas| replicas.contains(&node)).count();

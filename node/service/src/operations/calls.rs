@@ -1,11 +1,11 @@
-//! Lists, settles and frees recorded tool calls (TOOL-JOURNAL).
+//! Lists and settles recorded tool calls (TOOL-JOURNAL).
 
 use std::collections::BTreeSet;
 
 use quorate_model::admin::{
-    ActionsQuery, ApproveSomeRequest, CallAnswer, CorrectRequest, FoundRun, FreeCallRequest, FreedCall,
-    MadeByHandRequest, RecordedCall, RunActions, RunCalls, SettleCallRequest, SettleResult, SettledCall,
-    SkipActionRequest, UnsettledCalls, UnsettledQuery,
+    ActionsQuery, ApproveSomeRequest, CallAnswer, CorrectRequest, FoundRun, MadeByHandRequest, RecordedCall,
+    RunActions, RunCalls, SettleCallRequest, SettleResult, SettledCall, SkipActionRequest, UnsettledCalls,
+    UnsettledQuery,
 };
 use quorate_model::view::Actions;
 use quorate_proto::actions::ActionsOf;
@@ -206,29 +206,6 @@ impl Operations {
         decider.grant(Grant::Actions);
         self.api.repair_run(&decider, id, run, Action::Decide(Box::new(decide))).await?;
         Ok(typed(&self.api.find_run(caller, run).await?)?)
-    }
-
-    /// Lets a recorded tool call no longer count, so that its step can make another.
-    pub async fn free_call(
-        &self,
-        caller: &Owner,
-        id: ChangeId,
-        run: &str,
-        FreeCallRequest { step, call, reason }: FreeCallRequest,
-    ) -> Result<FreedCall, OperationError> {
-        self.api.require_level(FeatureLevels::TOOL_JOURNAL).await?;
-        let run: RunId = run.parse().map_err(|_| run_not_found())?;
-        check_reason(&reason)?;
-        self.check_cannot_happen(caller, run, &step, call).await?;
-        let action = Action::FreeCall { run, step: step.clone(), number: call, reason };
-        // Clients of 0.3.0 take each success for a freed call.
-        if let Reply::CallSettled(Settled::NeedsSecondPerson) =
-            self.api.repair_with_reply(caller, id, run, action).await?
-        {
-            let refusal = Refusal::new(Code::Conflict, SettleResult::NeedsSecondPerson.text());
-            return Err(refusal.with_issues(vec!["needs_second_person".to_owned()]).into());
-        }
-        Ok(FreedCall { run: run.to_string(), step, call })
     }
 }
 

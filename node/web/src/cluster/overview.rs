@@ -198,7 +198,6 @@ mod tests {
             voters: nodes.iter().map(|node| node.node).collect(),
             learners: Vec::new(),
             planned_voters: Vec::new(),
-            wanted: None,
             last: 9,
             replicas: reached.map(replica).collect(),
             copies: Vec::new(),
@@ -207,7 +206,6 @@ mod tests {
         ClusterStatus {
             cluster: None,
             answered_by: 1,
-            asked: None,
             nodes,
             groups: vec![group],
             feature_level: None,

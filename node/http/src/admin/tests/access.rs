@@ -98,7 +98,6 @@ const ROUTES: [(Access, &[&str]); 4] = [
             "GET /runs/{run}",
             "POST /runs/{run}/decline-stop",
             "POST /runs/{run}/end-claim",
-            "POST /runs/{run}/free-call",
             "POST /runs/{run}/settle-call",
             "GET /runs/{run}/calls",
             "GET /unsettled-calls",

@@ -93,7 +93,6 @@ async fn the_document_describes_every_route() {
         "/admin/v1/runs/{run}/end-claim",
         "/admin/v1/runs/{run}/erase",
         "/admin/v1/runs/{run}/escalate",
-        "/admin/v1/runs/{run}/free-call",
         "/admin/v1/runs/{run}/hold",
         "/admin/v1/runs/{run}/record",
         "/admin/v1/runs/{run}/release",

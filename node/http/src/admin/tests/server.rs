@@ -54,7 +54,6 @@ pub(crate) fn operations(api: &Arc<Api>) -> Operations {
     let status = ClusterStatus {
         cluster: None,
         answered_by: 1,
-        asked: Some(1),
         nodes: Vec::new(),
         groups: Vec::new(),
         feature_level: None,
