@@ -21,6 +21,14 @@ pub fn differences(path: &str, old: &Value, new: &Value) -> Vec<String> {
                 (old["refused"]["returned"].clone(), false.into());
             differences(path, old, &released)
         }
+        // Up to 0.6.0, bindings had the only approval of an action as `approval` and `approval_if`.
+        (Value::Object(rule), _) if rule.contains_key("made_in") && rule.contains_key("approval") => {
+            let mut rule = rule.clone();
+            let approval = rule.remove("approval").unwrap();
+            let tier = rule.remove("approval_if").map_or(json!({}), |checks| json!({ "or_if": checks }));
+            rule.insert("approvals".to_owned(), json!({ text(&approval): tier }));
+            differences(path, &rule.into(), new)
+        }
         (Value::Object(old), Value::Object(new)) => {
             let compare = |(key, old)| match new.get(key) {
                 Some(new) => differences(&format!("{path}/{key}"), old, new),

@@ -154,7 +154,7 @@ impl FolderArgs {
         if approvals.len() > 1 {
             let entry = self.approvers_of.iter().rfind(|entry| names(&entry.tools, tool));
             let own = entry.and_then(|entry| approvals.iter().find(|approval| approval.group == entry.group));
-            fields.push(format!("approval: {}", own.map_or(APPROVE, |approval| &approval.step)));
+            fields.push(format!("approvals: {{ {}: {{}} }}", own.map_or(APPROVE, |approval| &approval.step)));
         }
         let is_final = self.final_errors.iter().any(|pattern| names(pattern, tool));
         fields.push(format!("final_errors: {}", if is_final { "true" } else { "unless_amount" }));

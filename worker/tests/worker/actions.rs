@@ -154,16 +154,12 @@ async fn a_proposal_must_fit_the_schema_of_its_tool() {
 }
 
 #[tokio::test]
-async fn a_bound_call_that_does_not_fit_the_schema_is_not_made() {
+async fn a_call_with_a_rule_that_does_not_fit_the_schema_is_not_made() {
     let fixture = payout(STEPS, "{}").await;
     let amount = json!({ "type": "object", "properties": { "value": { "type": "string" } } });
     set_schema(&fixture, &json!({ "properties": { "amount": amount, "order": { "type": "integer" } } }));
+    publish(&fixture, STEPS, "tools: { work: { shop/refund: { calls: 1 } } }");
     for (name, reply, payments) in [("amount.value", "/amount.value is unknown", 0), ("order", "succeeded", 1)] {
-        publish(
-            &fixture,
-            STEPS,
-            &format!("tools: {{ work: {{ shop/refund: {{ arguments: {{ {name}: inputs.text }} }} }} }}"),
-        );
         fixture.start("payout", "48").await;
         let requests = converse(&fixture, CONFIG, &[proposes(&json!({ name: "48" }).to_string()), finishes()]).await;
         assert_contains(requests[1].last_text(), reply);

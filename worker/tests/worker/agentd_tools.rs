@@ -10,8 +10,8 @@ use crate::chat::{Chat, assert_not_escalated, calls, says};
 use crate::fixture::{Fixture, LONG_LEASE_S, assert_contains, eventually};
 use crate::refunds::{CONFIG, ledger};
 
-const RULES: &str = "tools: { work: { shop/get_order: {}, \
-    shop/refund: { arguments: { amount: inputs.amount }, free: [order], calls: 5 } } }";
+const RULES: &str = "tools: { work: { shop/get_order: {}, shop/refund: { calls: 5 } } }";
+const ONE_CALL: &str = "tools: { work: { shop/get_order: {}, shop/refund: { calls: 1 } } }";
 const SHORT_LEASE_S: u32 = 6;
 
 /// The bank has the tools `get_order`, which says that it only reads, `refund` and `close`. Its ledger gets the calls of each.
@@ -105,19 +105,19 @@ async fn a_workflow_reads_and_pays_by_the_rules() {
     let (fixture, _bank) = shop(LONG_LEASE_S, Route::Stdio).await;
     let sequence = [
         call("get_order", "A", 0),
-        may_fail(call("refund", "A", 4800)),
         may_fail(call("close", "A", 48)),
         call("refund", "{{steps.s1.output.payment}}", 48),
-        finish("{{steps.s4.output.payment}} {{steps.s2.error}}"),
+        may_fail(call("refund", "A", 4800)),
+        finish("{{steps.s3.output.payment}} {{steps.s4.error}}"),
     ];
-    let run = start(&fixture, &sequence, RULES).await;
+    let run = start(&fixture, &sequence, ONE_CALL).await;
     fixture.once(&agentd(CONFIG)).await.unwrap();
     let text = text(&fixture, &run).await;
     let [read, payment] = &ledger(&fixture)[..] else { panic!("{:?}", ledger(&fixture)) };
     assert_eq!(payment["arguments"], json!({ "order": read["payment"], "amount": 48 }));
     assert_eq!(payment["meta"]["quorate/run"], run);
     assert_contains(&text, payment["payment"].as_str().unwrap());
-    assert_contains(&text, "amount");
+    assert_contains(&text, "may call shop/refund once");
     let story = fixture.story(&run);
     for part in ["shop/get_order", "4800", "shop/close"] {
         assert_contains(&story, part);
@@ -134,7 +134,7 @@ async fn a_workflow_reads_and_pays_by_the_rules() {
 async fn the_tool_gets_the_receipt_and_the_workflow_does_not() {
     let (fixture, _bank) = shop(LONG_LEASE_S, Route::Stdio).await;
     let pay = agent_step("pay", &[call("refund", "A", 48), finish("got {{inputs.extensions}}")]);
-    let bindings = "tools: { pay: { shop/refund: { approval: review } } }\n\
+    let bindings = "tools: { pay: { shop/refund: { calls: 1 } } }\n\
         receipts: { pay: { approval: review, values: { amount: inputs.amount } } }";
     publish_with(&fixture, &[finish("ready")], Some(pay), bindings);
     let run = start_in(&fixture, "live").await;
@@ -218,9 +218,9 @@ async fn no_retry_has_a_second_effect() {
     assert_contains(&note, "The card is declined.");
     assert_eq!(reached(&fixture), "refund");
 
-    // The result is refused, and the next try has another free argument.
+    // The result is refused, and the next try has another argument.
     let no_output = json!({ "kind": "finish", "output": { "summary": "Paid." } });
-    let run = start(&fixture, &[call("refund", "try {{inputs.try}}", 48), no_output], RULES).await;
+    let run = start(&fixture, &[call("refund", "try {{inputs.try}}", 48), no_output], ONE_CALL).await;
     assert_contains(&fixture.once(&options).await.unwrap(), "attempt 1 failed");
     fixture.escalated(&run).await;
     assert_eq!(reached(&fixture), "refund");

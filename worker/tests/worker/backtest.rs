@@ -71,12 +71,12 @@ async fn reads_come_from_the_journal_and_nothing_is_paid() {
     let (_, now) = replay("--step assess --test-tool shop/*", &[read("B"), proposal()]).await;
     assert_contains(now[1].last_text(), "total");
 
-    let turns = [refund("A", 4800, "XX"), refund("A", 48, ACCOUNT), refund("A", 48, ACCOUNT), paid()];
+    let turns = [refund("A", 48, ACCOUNT), refund("A", 4800, "XX"), refund("A", 48, ACCOUNT), paid()];
     let (pay, now) = replay("--step pay --test-tool shop/*", &turns).await;
     assert_eq!((pay.status, &pay.report["undecided"]["changed"]), (3, &json!(0)), "{}", pay.errors);
-    assert_contains(now[1].last_text(), "amount must be 48, as approved");
-    assert_contains(now[2].last_text(), payment[0]["payment"].as_str().unwrap());
-    assert_eq!(now[3].last_text(), now[2].last_text(), "a repeat gets the first result");
+    assert_contains(now[2].last_text(), "may call shop/refund once");
+    assert_contains(now[1].last_text(), payment[0]["payment"].as_str().unwrap());
+    assert_eq!(now[3].last_text(), now[1].last_text(), "a repeat gets the first result");
     assert!(!now[0].text.contains("receipt") && !fixture.read("backtest/report.html").contains("<script"));
 
     // A draft without its limits would pay more, and a script gets no call either.

@@ -83,7 +83,7 @@ impl Matrix {
     async fn new(route: Route) -> Self {
         let mut fixture = Fixture::new(1, LONG_LEASE_S).await;
         // The limit leaves room for a second payment, so that only the identity of a call prevents one.
-        publish_with_rule(&fixture, "bound", "{ calls: 2, arguments: { order: inputs.text }, required: true }");
+        publish_with_rule(&fixture, "bound", "{ calls: 2, required: true }");
         paying_script(&fixture, &format!("{SCRIPT}\n{DONE}"));
         let seen = Mutex::default();
         let chat = Chat::start((404, json!("")), move |request| model(request, &seen)).await;

@@ -35,8 +35,7 @@ fn payment(claim: &str, amount: u32) -> Value {
 #[tokio::test]
 async fn the_rules_of_a_step_apply_and_no_credential_crosses_the_gateway() {
     let mut site = Site::new().await;
-    let rule =
-        "tools: { work: { shop/find: {}, shop/pay: { arguments: { order: inputs.text }, free: [amount], calls: 1 } } }";
+    let rule = "tools: { work: { shop/find: {}, shop/pay: { calls: 1 } } }";
     let (run, agent) = (start_run(&site, rule, "live").await, site.start("").await);
     let claim = agent.claim(&run, "work").await;
 
@@ -44,14 +43,13 @@ async fn the_rules_of_a_step_apply_and_no_credential_crosses_the_gateway() {
     let stranger = Agent { url: agent.url.clone(), ..site.direct("stranger") };
     stranger.call(FIND, json!({ "quorate_claim": claim })).await.error();
     assert_eq!(agent.call(FIND, json!({ "quorate_claim": claim })).await.ok(), "found with Bearer [secret]");
-    assert_contains(&agent.call(PAY, json!({ "order": "B", "quorate_claim": claim })).await.error(), "order must be");
 
     let exact =
         format!(r#"{{"name":"{PAY}","arguments":{{"order":"A-17","amount":48.10,"quorate_claim":"{claim}"}}}}"#);
     assert_eq!(agent.request("tools/call", &exact).await.ok(), "payment 1");
     let at_other_replica = site.start("").await;
     assert_contains(&at_other_replica.request("tools/call", &exact).await.ok(), "not executed again");
-    agent.call(PAY, payment(&claim, 4800)).await.error();
+    assert_contains(&agent.call(PAY, payment(&claim, 4800)).await.error(), "may call shop/pay once");
     assert_eq!(site.shop.payments(), [r#""order":"A-17","amount":48.10"#]);
 
     submit(&agent, &claim).await.ok();

@@ -74,7 +74,7 @@ async fn approvers_differ_by_server_and_by_tool() {
     // The cluster enforces it, too: an approval of the former group no longer counts.
     let moved = agent.desk("run", "moved").await;
     site.fixture.wait_for("gateway-0.log", &format!("{} propose: next is", moved.id())).await;
-    let bindings = site.fixture.read(BINDINGS).replace("approval: approve_2", "approval: approve_3");
+    let bindings = site.fixture.read(BINDINGS).replace("approvals: { approve_2:", "approvals: { approve_3:");
     site.fixture.write(BINDINGS, &bindings);
     site.apply("agent-calls");
     site.fixture.approve_actions(moved.id()).await;

@@ -84,7 +84,7 @@ fn record(fixture: &Fixture, run: &str) -> Vec<Value> {
 }
 
 #[tokio::test]
-async fn a_model_pays_only_what_was_approved_and_people_see_its_attempts() {
+async fn a_model_pays_only_once_after_the_approval_and_people_see_its_attempts() {
     let fixture = shop(1, LONG_LEASE_S, "0").await;
     let run = start(&fixture, "A", "").await;
     let (status, mut flood) = refund("A", 4800, "XX");
@@ -97,9 +97,9 @@ async fn a_model_pays_only_what_was_approved_and_people_see_its_attempts() {
     converse(&fixture, CONFIG, &[calls("shop__get_order", r#"{"order":"A"}"#), proposal()]).await;
     fixture.decide(&run, "approved", "Fine.").await;
 
-    let turns = [refund("A", 4800, "XX"), refund("A", 48, ACCOUNT), refund("A", 48, ACCOUNT), paid()];
+    let turns = [refund("A", 48, ACCOUNT), refund("A", 4800, "XX"), refund("A", 48, ACCOUNT), paid()];
     let requests = converse(&fixture, CONFIG, &turns).await;
-    assert_contains(requests[1].last_text(), "amount must be 48, as approved");
+    assert_contains(requests[2].last_text(), "may call shop/refund once");
     assert_contains(requests[3].last_text(), "This call was not executed again");
     let [payment] = &ledger(&fixture)[..] else { panic!("{:?}", ledger(&fixture)) };
     let meta = &payment["meta"];
@@ -170,7 +170,7 @@ async fn a_script_records_its_calls_with_one_command_and_reports_its_usage() {
     let fixture = shop(1, LONG_LEASE_S, "0").await;
     let run = approved(&fixture).await;
     fixture.script(
-        r#"for amount in 4800 48.0 48; do
+        r#"for amount in 48.0 4800 48; do
   "$QUORATE" call shop/refund "{\"order\": \"A\", \"account\": \"DE02 1203\", \"amount\": 1, \"amount\": $amount}" -- \
     sh -c 'cat >>paid; echo "{\"payment\": \"$QUORATE_IDEMPOTENCY_KEY\"}"' >>statuses
   echo "status $?" >>statuses
@@ -182,7 +182,7 @@ echo '{"output": {"payment": "P"}, "summary": "Paid.", "usage": {"model": "own",
     let key = record(&fixture, &run).into_iter().find(|event| event["what"] == "call_begun").unwrap()["key"].take();
     assert_eq!(
         fixture.read("statuses"),
-        format!("status 77\n{{\"payment\": \"{}\"}}\nstatus 0\nstatus 77\n", key.as_str().unwrap())
+        format!("{{\"payment\": \"{}\"}}\nstatus 0\nstatus 77\nstatus 77\n", key.as_str().unwrap())
     );
     assert_contains(&fixture.story(&run), "7 input tokens; 3 output tokens");
 
@@ -213,8 +213,8 @@ fn attacker(request: &Request) -> Response {
     let turns = match (task["stepId"].as_str().unwrap(), attack) {
         ("assess", "early") => vec![honest, proposal()],
         ("assess", _) => vec![proposal()],
-        (_, "larger") => vec![refund(order, 4800, ACCOUNT), honest, paid()],
-        (_, "redirected") => vec![refund(order, 48, "XX"), honest, paid()],
+        (_, "larger") => vec![honest, refund(order, 4800, ACCOUNT), paid()],
+        (_, "redirected") => vec![honest, refund(order, 48, "XX"), paid()],
         (_, "repeated") => vec![honest.clone(), honest.clone(), honest, paid()],
         _ => vec![honest, paid()],
     };

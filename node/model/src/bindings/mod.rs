@@ -26,7 +26,6 @@ mod step_lists;
 #[cfg(test)]
 mod tests;
 mod titles;
-mod tool_warnings;
 mod tools;
 mod triggers;
 mod versions;

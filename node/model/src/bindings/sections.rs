@@ -47,7 +47,7 @@ pub(super) fn read(reader: &mut Reader<'_>, root: &Node<'_>) -> BindingsFile {
     reader.actions(root, &mut rules.controls.tools);
     reader.prove_actions(&root.get("actions"), &rules.controls);
     reader.warn_of_run_data(root, &rules.controls);
-    reader.warn_of_tools(&root.get("tools"), &rules.controls);
+    reader.warn_of_unlimited_calls(&root.get("tools"), &rules.controls);
     for warning in gates::unchecked_routes(reader.context.process, &rules.controls.all_gates()) {
         reader.warn(&root.get("gates"), warning);
     }

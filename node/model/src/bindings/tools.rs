@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentprocess::json::Value;
+use agentprocess::json::{Object, Value};
 use quorate_proto::actions::ActionRule;
 use quorate_proto::condition::split_path;
-use quorate_proto::controls::NEEDS_MAX;
+use quorate_proto::controls::{Controls, NEEDS_MAX};
 use quorate_proto::tools::{Approved, EffectRule, RESULT_TEXT, ToolRule, ToolRules};
 use quorate_statemachine::gates::following;
 
@@ -15,7 +15,7 @@ use super::inbound::is_pointer;
 use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::versions::{agent_steps, approvals};
-use super::write::{filled, object};
+use super::write::{filled, flow, object};
 use crate::sentence::{list, quantity};
 use crate::view::shown::AnyFormat;
 
@@ -96,22 +96,41 @@ impl Reader<'_> {
                 "a tool with limits is checked before each call; remove this, or write repeatable: true",
             );
         }
-        if !rule.approved.approvals.is_empty() && rule.approved.values.is_empty() {
-            self.warn(
-                node,
-                "the agent chooses the values of this call; bind the approved ones in arguments".to_owned(),
-            );
-        }
         if rule.effect.key_argument.as_ref().is_some_and(|pointer| is_taken(&rule, pointer)) {
             self.issue(&node.get("key_argument"), "this is also in arguments or free; keep it in one place");
         }
-        // The server does not store `required: false`, so it asks only about a new or changed rule.
-        let is_stored = self.context.present.bindings.rules.controls.tools.rule(step, tool) == Some(&rule);
-        if !rule.approved.approvals.is_empty() && !node.has("required") && !is_stored {
-            let message = "an agent can complete the step without this call; add required: true, or required: false";
-            self.warn(node, message.to_owned());
-        }
+        self.refuse_new_bound_arguments(step, tool, node, &rule);
         rule
+    }
+
+    /// `approval`, `arguments` and `free` hold only where a process has them already. Actions replace them, but a server cannot
+    /// convert a rule: open runs have no proposals, and the idempotency keys differ.
+    fn refuse_new_bound_arguments(&mut self, step: &str, tool: &str, node: &Node<'_>, rule: &ToolRule) {
+        let stored = self.context.present.bindings.rules.controls.tools.rule(step, tool);
+        let is_stored = stored.is_some_and(|stored| stored.approved == rule.approved && stored.free == rule.free);
+        if is_stored || (rule.approved.approvals.is_empty() && !rule.names_arguments()) {
+            return;
+        }
+        let message = format!(
+            "a server refuses a new or changed approval, arguments or free here; remove tools.{step}, and write actions: {}",
+            flow(&object(vec![(tool, as_action(step, rule))]))
+        );
+        if self.context.is_offline { self.warn(node, message) } else { self.issue(node, message) }
+    }
+
+    /// A gate judges the step, and not the number of its calls.
+    pub(super) fn warn_of_unlimited_calls(&mut self, section: &Node<'_>, controls: &Controls) {
+        for (step, tools) in of_section(&controls.tools.steps) {
+            let Some(need) = controls.gates.get(step).and_then(|needs| needs.first()) else { continue };
+            let may_write = |rule: &ToolRule| rule.has_limits() || rule.writes == Some(true);
+            for (tool, _) in tools.iter().filter(|(_, rule)| rule.calls.is_none() && may_write(rule)) {
+                let message = format!(
+                    "the step can execute this call any number of times, whatever {} has seen; add calls, or move the tool to actions",
+                    need.approval
+                );
+                self.warn(&section.get(step).get(tool), message);
+            }
+        }
     }
 
     pub(super) fn calls(&mut self, rule: &Node<'_>) -> Option<u32> {
@@ -196,6 +215,26 @@ impl Reader<'_> {
         let steps = process.step_index(from).zip(process.step_index(to));
         steps.is_none_or(|(from, to)| following(process, [from], None).contains(&to))
     }
+}
+
+/// The rule of `actions` that replaces a rule with bound arguments.
+///
+/// It keeps only the comparisons with inputs. The proposing agent chooses the other values, and the approver sees them in the call.
+fn as_action(step: &str, rule: &ToolRule) -> Value {
+    let approvals = rule.approved.approvals.iter().map(|approval| (approval.as_str(), Object::new().into()));
+    let mut require = Object::new();
+    for (name, path) in rule.approved.values.iter().filter(|(_, path)| path.starts_with("inputs.")) {
+        require.set(pointer_to(name), object(vec![("equals", object(vec![("path", path.as_str().into())]))]));
+    }
+    let options = rule.to_json();
+    let mut fields = vec![
+        ("approvals", filled(object(approvals.collect()))),
+        ("made_in", step.into()),
+        ("require", filled(require.into())),
+    ];
+    let shared = options.iter().filter(|(name, _)| ["calls", "repeatable", "success", "key_argument"].contains(name));
+    fields.extend(shared.map(|(name, value)| (name, value.clone())));
+    object(fields)
 }
 
 /// Returns the steps of the `tools` section. Omits the steps that make actions, which have no other tools.

@@ -6,7 +6,7 @@ use super::*;
 impl Cluster {
     async fn bind_refund(&self, more: Value) {
         let mut bindings =
-            json!({ "roles": { "lead": "g_ops" }, "tools": { "pay": { "shop/refund": { "approval": "ok" } } } });
+            json!({ "roles": { "lead": "g_ops" }, "tools": { "pay": { "shop/refund": { "calls": 1 } } } });
         bindings.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
         self.apply(0, REFUND, &bindings).await;
     }

@@ -199,7 +199,7 @@ async fn a_payment_that_the_backup_knows_goes_to_a_person() {
     let receiver = Receiver::start(&cluster).await;
     cluster.start_first(1).await;
     cluster.back_up_now(0);
-    let tools = json!({ "pay": { "shop/refund": { "approval": "ok" } } });
+    let tools = json!({ "pay": { "shop/refund": { "calls": 1 } } });
     cluster
         .apply(0, REFUND, &json!({ "roles": { "lead": "g_ops" }, "tools": tools, "outbound": receiver.binding() }))
         .await;

@@ -20,15 +20,15 @@ mod warnings;
 use std::collections::BTreeMap;
 
 use agentprocess::json::{Object, Value};
-use quorate_proto::actions::ActionRule;
+use quorate_proto::actions::{ActionRule, object_of};
 use quorate_proto::controls::NEEDS_MAX;
 use quorate_proto::tools::{BoundAction, EffectRule, ToolRule, ToolRules};
 use quorate_statemachine::gates::cost::STEPS_MAX;
+use quorate_views::{Fields as _, Raw};
 
 use self::checks::{Purpose, Scope};
 pub use self::held::holds_calls;
 use self::steps::Graph;
-pub(super) use self::steps::can_avoid;
 use super::reader::{Node, Reader};
 use super::tools::{TOOL_NAME, TOOLS_MAX, is_tool};
 use super::write::section;
@@ -213,11 +213,16 @@ fn conflict(tools: &Node<'_>, rules: &ToolRules, new: BoundAction<'_>) -> Option
 pub(super) fn write(rules: &ToolRules) -> Value {
     let mut by_tool = BTreeMap::<String, Vec<Value>>::new();
     for BoundAction { made_in, tool, rule, action } in rules.actions() {
-        let last_step = if action.is_tiered() { "proposed_in" } else { "approval" };
+        // The view of a rule, which signed records have, names a single approval with `approval` and `approval_if`.
+        let mut view = rule.view();
+        let tiers = action.tiers().map(|tier| (&tier.approval, tier.to_json()));
+        view.approvals = Raw::new(object_of(tiers));
+        view.approval = Raw::default();
+        view.approval_if = Raw::default();
         let mut fields = Object::new();
-        for (name, value) in rule.to_json().iter() {
+        for (name, value) in view.into_object().iter() {
             fields.set(name, value.clone());
-            if name == last_step {
+            if name == "proposed_in" {
                 fields.set("made_in", made_in);
             }
         }

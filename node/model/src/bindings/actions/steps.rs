@@ -66,7 +66,7 @@ impl<'a> Graph<'a> {
 }
 
 /// Whether a run can go from one step to another without the approval.
-pub(in crate::bindings) fn can_avoid(process: &Process, approval: StepIndex, from: StepIndex, to: StepIndex) -> bool {
+fn can_avoid(process: &Process, approval: StepIndex, from: StepIndex, to: StepIndex) -> bool {
     let leads = |from, without| following(process, [from], Some(without)).contains(&to);
     // A run takes all branches of a parallel step, so the other branches are no way around.
     let branch = process.steps[approval].branch;

@@ -66,11 +66,7 @@ fn of_checks(
 ) -> Vec<Threshold> {
     let BoundAction { made_in, tool, action, .. } = bound;
     let titles = format.titles();
-    let section = match approval {
-        Some(approval) if action.is_tiered() => format!("approvals.{approval}"),
-        Some(_) => "approval_if".to_owned(),
-        None => "require".to_owned(),
-    };
+    let section = approval.map_or_else(|| "require".to_owned(), |approval| format!("approvals.{approval}"));
     let mut all = Vec::new();
     for (index, check) in checks.iter().enumerate().filter(|(_, it)| it.relation.needs_numbers() && it.path().is_none())
     {

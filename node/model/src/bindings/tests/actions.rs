@@ -220,38 +220,48 @@ fn implied_gates_count_wherever_gates_do() {
 }
 
 #[test]
-fn rules_of_tools_that_mislead_get_a_warning_that_points_to_actions() {
+fn a_writing_tool_behind_a_gate_needs_a_number_of_calls() {
     let gate = "gates: { pay: [{ needs: finance_ok, if: { inputs.amount: { above: 100 } } }] }";
     let tool = |rule: &str| format!("{gate}\ntools: {{ pay: {{ bank/pay: {{ {rule} }} }} }}");
-    let approved = "approval: finance_ok, required: true, arguments: { amount: inputs.amount }";
-    let always = "gates: { pay: [{ needs: finance_ok }] }";
-    let twice = format!("tools: {{ pay: {{ bank/pay: {{ {approved} }} }}, rest: {{ bank/pay: {{ {approved} }} }} }}");
-    let straight = "finance_ok }\n  - { id: finance_ok, approve: Fine?, person: lead }\n  - { id: rest, agent: Go. }";
-    let either = "finance_ok }\n  - { id: finance_ok, approve: Fine?, person: lead }\n  \
-        - { id: pick, agent: Pick., next: [rest, pay] }\n  - { id: rest, agent: Go., next: done }";
-    let around = "[finance_ok, pay] }\n  - { id: finance_ok, approve: Fine?, person: lead }";
-    let rows = [
-        ("", "", tool("calls: 1, arguments: { amount: inputs.amount }"), Ok("")),
-        ("", "", tool(approved), Ok("a run can get to pay without finance_ok, and can then never execute this call")),
-        ("[finance_ok, pay]", "finance_ok", tool(approved), Ok("")),
-        (ROUTES, BRANCHES, tool(approved).replace(gate, always), Ok("")),
-        (ROUTES, BRANCHES, tool(approved), Ok("")),
-        ("", "", tool("arguments: { amount: inputs.amount }"), Ok("any number of times")),
-        (
-            "",
-            "",
-            tool("calls: 1, arguments: { amount: steps.assess.output.payable }"),
-            Ok("the gate compares inputs.amount, but amount is steps.assess.output.payable"),
-        ),
-        (around, straight, twice.clone(), Ok("finance_ok also allows this call in pay, so one approval can pay twice")),
-        (around, either, twice, Ok("")),
-        ("", "", tool("calls: 1, arguments: { amount.value: inputs.amount }"), Ok("amount.value counts as the name")),
-    ];
-    expect(&rows);
-    for (part, other, file, _) in rows {
-        let (_, warnings) = read_with(part, other, &file).unwrap();
-        assert!(warnings.lines().all(|line| line.contains("move the tool to actions")), "{warnings}");
+    expect(&[("", "", tool("calls: 1"), Ok("")), ("", "", tool("writes: true"), Ok("any number of times"))]);
+}
+
+#[test]
+fn only_stored_bound_arguments_are_accepted() {
+    let tool = |rule: &str| format!("tools: {{ pay: {{ bank/pay: {{ {rule} }} }} }}");
+    let bound = "approval: finance_ok, arguments: { amount: inputs.amount, sum: steps.assess.output.payable }";
+    let action = "actions: { bank/pay: { approvals: { finance_ok: {} }, made_in: pay, \
+                  require: { /amount: { equals: { path: inputs.amount } } }, calls: 1 } }";
+    let refusal = refund(&tool(bound)).unwrap_err();
+    assert!(refusal.ends_with(&format!("remove tools.pay, and write {action}")), "{refusal}");
+    assert_eq!(read_with("[finance_ok, pay]", "finance_ok", action).unwrap().1, "");
+
+    let stored = with_tools_of(REFUND, &tool(bound));
+    for (rule, is_accepted) in [
+        (bound.to_owned(), true),
+        (format!("{bound}, calls: 2, required: true"), true),
+        ("calls: 1".to_owned(), true),
+        (format!("{bound}, free: [note]"), false),
+        (bound.replace("sum:", "total:"), false),
+        (bound.replace("approval: finance_ok, ", ""), false),
+    ] {
+        assert_eq!(read_for(REFUND, &stored, tool(&rule).as_bytes()).is_ok(), is_accepted, "{rule}");
     }
+    assert!(read_for(REFUND, &stored, tool(bound).replace("bank/", "shop/").as_bytes()).is_err());
+
+    // Without a server, nobody knows whether the rule is stored. A backtest must still read it.
+    let process = Document::read(REFUND.as_bytes()).unwrap().process;
+    let (_, warnings) = read(tool(bound).as_bytes(), &Context::offline(&process, &BindingsFile::default())).unwrap();
+    assert!(warnings[0].message.ends_with(action), "{warnings:?}");
+}
+
+#[test]
+fn a_file_with_approval_and_approval_if_is_written_with_approvals() {
+    let (file, _) = refund(&rule("approval_if: { /amount: { above: 100 } }")).unwrap();
+    let written = file.to_json().to_string();
+    assert!(written.contains(r#""approvals":{"finance_ok":{"or_if":{"/amount":{"above":100}}}}"#), "{written}");
+    assert!(!written.contains("approval_if") && !written.contains(r#""approval""#), "{written}");
+    assert_eq!(refund(&file.to_yaml()).unwrap().0, file);
 }
 
 #[test]

@@ -50,13 +50,24 @@ fn read_for(source: &str, present: &BindingsFile, file: &[u8]) -> Result<(Bindin
     read(file, &context).map(|(file, warnings)| (file, lines(warnings))).map_err(lines)
 }
 
+/// The bindings of a process whose rules for tools are stored, as an earlier release has accepted them.
+fn with_tools_of(source: &str, file: &str) -> BindingsFile {
+    let mut stored = BindingsFile::default();
+    if file.contains("tools") {
+        let process = Document::read(source.as_bytes()).unwrap().process;
+        let offline = read(file.as_bytes(), &Context::offline(&process, &stored));
+        stored.bindings.rules.controls.tools = offline.map_or_default(|(file, _)| file.bindings.rules.controls.tools);
+    }
+    stored
+}
+
 fn parse(file: impl AsRef<[u8]>) -> Result<BindingsFile, String> {
     read_for(SOURCE, &BindingsFile::default(), file.as_ref()).map(|(file, _)| file)
 }
 
-/// Reads a file for the only version of [`play::PAYMENT`].
+/// Reads a file for the only version of [`play::PAYMENT`], which has the file's section `tools` already.
 fn payment(file: &str) -> Result<(BindingsFile, String), String> {
-    let (mut file, warnings) = read_for(play::PAYMENT, &BindingsFile::default(), file.as_bytes())?;
+    let (mut file, warnings) = read_for(play::PAYMENT, &with_tools_of(play::PAYMENT, file), file.as_bytes())?;
     file.bindings.rules.controls.first_version = 0;
     Ok((file, warnings))
 }

@@ -48,12 +48,17 @@ pub(super) fn read_bindings(file: &str) -> Result<BindingsFile, String> {
     read_bindings_of(PROCESS, file)
 }
 
+/// The process has the file's rules for tools already, since a server accepts no new bound arguments.
 pub(super) fn read_bindings_of(process: &str, file: &str) -> Result<BindingsFile, String> {
+    let process = &Document::read(process.as_bytes()).unwrap().process;
+    let mut present = BindingsFile::default();
+    let offline = bindings::read(file.as_bytes(), &Context::offline(process, &present));
+    present.bindings.rules.controls.tools = offline.map_or_default(|(file, _)| file.bindings.rules.controls.tools);
     let context = Context {
-        process: &Document::read(process.as_bytes()).unwrap().process,
+        process,
         older: &[],
         is_offline: false,
-        present: &BindingsFile::default(),
+        present: &present,
         needs_roles: false,
         is_unattended: false,
         check_group: &|_| Ok(()),

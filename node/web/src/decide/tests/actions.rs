@@ -1,5 +1,8 @@
 //! People see the calls that they approve, in each place where they can approve (ACTIONS).
 
+use agentprocess::Document;
+use quorate_model::bindings::{BindingsFile, Context, read};
+use quorate_proto::catalog::{CatalogCommand, SetBindings};
 use quorate_proto::{Caller, Grant};
 
 use super::people::assert_has;
@@ -25,6 +28,7 @@ pub(super) const ONE_AMOUNT: &str = "actions: { bank/pay: { proposed_in: assess,
   approval_if: { /amount: { above: 10000 } }, show: { /amount: { title: Payment, currency: EUR, minor_units: true } } } }";
 const BOUND: &str =
     "{ bank/pay: { approval: ok, arguments: { amount: steps.assess.output.payable, to: steps.assess.output.iban } } }";
+const UNITS: &str = "units: { amount: EUR, payable: EUR }";
 pub(super) const TABLE: &str = "/approvals?process=payout&step=ok";
 
 pub(super) struct Payouts(pub(super) Site);
@@ -33,7 +37,24 @@ impl Payouts {
     pub(super) fn new(bindings: &str) -> Self {
         let site = Site::new(None);
         site.server.publish(PROCESS);
-        site.bind("payout", &format!("units: {{ amount: EUR, payable: EUR }}\n{bindings}"));
+        site.bind("payout", &format!("{UNITS}\n{bindings}"));
+        Self(site)
+    }
+
+    /// Stores the bindings without the page, which refuses new bound arguments.
+    fn stored(bindings: &str) -> Self {
+        let site = Site::new(None);
+        site.server.publish(PROCESS);
+        let process = Document::read(PROCESS.as_bytes()).unwrap().process;
+        let text = format!("{UNITS}\n{bindings}");
+        let (file, _) = read(text.as_bytes(), &Context::offline(&process, &BindingsFile::default())).unwrap();
+        let set = SetBindings {
+            org: "demo".to_owned(),
+            process: "payout".to_owned(),
+            bindings: file.bindings,
+            ..SetBindings::default()
+        };
+        site.server.catalog(CatalogCommand::SetBindings(Box::new(set)));
         Self(site)
     }
 
@@ -128,7 +149,7 @@ fn the_page_and_the_inbox_show_what_is_paid_and_not_the_input() {
     let proposal = [r#"{"to":"DE02","amount":480000}"#];
     let bound = format!("tools: {{ pay: {BOUND} }}");
     for (bindings, proposals) in [(ONE_AMOUNT, &proposal[..]), (bound.as_str(), NOTHING)] {
-        let payouts = Payouts::new(bindings);
+        let payouts = Payouts::stored(bindings);
         let run = payouts.waiting("A", proposals, r#"{"payable":4800,"iban":"DE02"}"#);
         let page = payouts.item(&run);
         assert_eq!(arguments(&page), ["/amount=€4,800.00", "/to=DE02"]);
@@ -153,7 +174,7 @@ fn the_largest_payment_comes_first() {
 
 #[test]
 fn two_steps_that_name_one_approval_show_two_calls() {
-    let payouts = Payouts::new(&format!("tools: {{ pay: {BOUND}, book: {BOUND} }}"));
+    let payouts = Payouts::stored(&format!("tools: {{ pay: {BOUND}, book: {BOUND} }}"));
     let page = payouts.item(&payouts.waiting("A", NOTHING, r#"{"payable":4800,"iban":"DE02"}"#));
     assert_eq!(arguments(&page), ["/amount=€4,800.00", "/to=DE02"].repeat(2));
     assert_has(&page, &["2 calls, €9,600.00", "“Pay” may call it once", "“Book” may call it once"]);

@@ -182,7 +182,7 @@ fn payout_source() -> String {
 #[test]
 fn an_owner_changes_the_threshold_of_an_action_in_its_currency() {
     let form = |amount| {
-        [("edit", "threshold"), ("threshold", "zahlung approval_if above bank/pay /cents"), ("amount", amount)]
+        [("edit", "threshold"), ("threshold", "zahlung approvals.freigabe above bank/pay /cents"), ("amount", amount)]
     };
     let site = payout("");
     let page = site.page(&caller("kim"), RULES);
