@@ -72,7 +72,7 @@ impl<'a> Delivery<'a> {
         }
         self.report(&ids).await;
         let (submitted_at, mut submission) = (Instant::now(), answer.submission(&ids));
-        let (take, turn) = self.worker.next_take().await.unzip();
+        let (take, turn) = self.worker.next_take().unzip();
         let tool = if take.is_some() { "quorate_submit" } else { "submit" };
         if let Some(take) = take {
             (submission["take"], submission["answer"]) = (take, "short".into());
@@ -132,7 +132,7 @@ impl<'a> Delivery<'a> {
         let files: Vec<_> = self.uploads.values().filter(|id| !cited.contains(id)).take(REPORTED_FILES).collect();
         self.journal.send_reads().await;
         let usage = Some(self.usage.as_ref().unwrap_or(&self.script_usage)).filter(|usage| usage.turns > 0);
-        if (usage.is_none() && files.is_empty()) || !self.worker.takes_claims_back().await {
+        if (usage.is_none() && files.is_empty()) || !self.worker.takes_claims_back() {
             return;
         }
         let mut report = usage.map_or_else(|| json!({}), Usage::report);

@@ -201,7 +201,7 @@ impl<'a> Lease<'a> {
     pub async fn give_back(&self, note: &str, pause: Duration) -> Result<bool, CallError> {
         let note = shorten(note, GIVE_BACK_NOTE_CHARS).replace(char::is_control, " ");
         let note = if self.expiries == 0 { note } else { self.marked(self.expiries, &note) };
-        if self.worker.takes_claims_back().await {
+        if self.worker.takes_claims_back() {
             let seconds = pause.as_secs() + u64::from(pause.subsec_nanos() > 0);
             self.write("quorate_give_back", json!({ "note": note, "pauseSeconds": seconds }), CALL_TIMEOUT).await?;
             return Ok(true);

@@ -22,7 +22,7 @@ use crate::log::{log, shorten};
 use crate::rate::StartPermit;
 use crate::server::{CallError, request_id};
 use crate::task::{Claim, ReadyStep, Task};
-use crate::tools::{Caller, Rules};
+use crate::tools::Caller;
 use crate::verdict::{self, FailureAction};
 use crate::worker::Worker;
 
@@ -93,7 +93,7 @@ pub async fn run(
     let executor = Executor::choose(&worker, &mut task);
     let mut report = if executor.is_some() { Report::Ended } else { Report::Unsupported };
     let lease = Lease::new(&worker, &mut task, start);
-    let journal = Box::pin(worker.journal(&lease, &Rules::of(&task))).await;
+    let journal = worker.journal(&lease);
     let mut caller = Caller::new(journal, &task, &worker.toolbox);
     caller.is_draining = Some(&worker.is_draining);
     let mut step = Step {
@@ -302,7 +302,7 @@ impl Step<'_> {
         let limits = &self.worker.args.limits;
         let given_back = self.task.claim.known_extensions.given_back.clone().unwrap_or_default();
         let is_under_way = self.executor.as_ref().is_some_and(|executor| executor.is_under_way(self.caller));
-        let keeps_claim = is_under_way || !self.worker.takes_claims_back().await;
+        let keeps_claim = is_under_way || !self.worker.takes_claims_back();
         let held = if keeps_claim { self.worker.health.waited(self.task.round()) } else { Duration::ZERO };
         let pause = verdict::pause(Duration::from_secs(given_back.seconds).max(held), asked);
         let too_long = format!("The step has waited for more than {}: {note}", format_duration(limits.escalate_after));

@@ -8,8 +8,6 @@ use anyhow::bail;
 use quorate_views::server::{AgentSteps, DescribeAnswer, Limits, ListAnswer, ListedProcess};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::sync::Mutex;
-use tokio::time::Instant;
 
 use crate::agentd::Agentd;
 use crate::args::{Args, Mode};
@@ -21,7 +19,7 @@ use crate::model::Model;
 use crate::rate::{StartPermit, StartRateLimiter};
 use crate::script::Script;
 use crate::server::{CALL_TIMEOUT, COPY_PROFILE, COPY_REFUSAL, CallError, Server, TOOLS_PROFILE};
-use crate::tools::{Holder, Journal, Rules, Toolbox};
+use crate::tools::{Holder, Journal, Toolbox};
 use crate::transport;
 use crate::views::{self, RawFields};
 
@@ -32,12 +30,8 @@ pub const DEFAULT_UPLOAD_BYTES: u64 = 10 << 20;
 const CLAIMS_PROFILE: &str = "quorate-claims-1";
 /// The profile of a server whose submissions can take the next step (WORK-TAKE).
 const TAKE_PROFILE: &str = "quorate-take-1";
-/// The profile of a server that answers a repeated call with its recorded result, and knows calls that were not made.
-const OUTCOMES_PROFILE: &str = "quorate-outcomes-1";
 /// The server's limit for the processes and for the steps of a take.
 const FILTER_NAMES_MAX: usize = 64;
-/// The interval of checks for new profiles, which a cluster gains when its upgrade ends.
-const PROFILE_CHECK_INTERVAL: Duration = Duration::from_mins(1);
 
 pub struct Worker {
     pub args: Args,
@@ -55,8 +49,6 @@ pub struct Worker {
     pub wants_all: AtomicBool,
     /// Whether the worker has been told to stop.
     pub is_draining: AtomicBool,
-    /// The profiles of the server, and when the worker last asked for them.
-    profiles: Mutex<(Vec<String>, Instant)>,
 }
 
 /// What the worker needs of the answer of `describe`. Another server may have other types in the other fields.
@@ -132,8 +124,7 @@ impl Worker {
         if args.mode.is_none() {
             log!("warning: this worker does the steps of test runs, too; choose with --mode live, test or all");
         }
-        let (rate, profiles) =
-            (StartRateLimiter::new(args.limits.rate), (description.profiles.clone(), Instant::now()).into());
+        let rate = StartRateLimiter::new(args.limits.rate);
         let wants_all = ((script.is_some() || model.is_some())
             && args.process.len().max(args.step.len()) <= FILTER_NAMES_MAX)
             .into();
@@ -151,7 +142,6 @@ impl Worker {
             rate,
             wants_all,
             is_draining: false.into(),
-            profiles,
         };
         match worker.unknown_step().await {
             Some(problem) if worker.args.once => bail!(problem),
@@ -163,27 +153,18 @@ impl Worker {
     }
 
     /// Whether the server has the tools `quorate_give_back` and `quorate_report`.
-    pub async fn takes_claims_back(&self) -> bool {
-        self.has_profile(CLAIMS_PROFILE).await
+    pub fn takes_claims_back(&self) -> bool {
+        self.has_profile(CLAIMS_PROFILE)
     }
 
-    /// The rules of a claim can show an upgrade before the worker has asked for the profiles again.
-    pub async fn journal<'a>(&self, holder: &'a dyn Holder, rules: &Rules) -> Journal<'a> {
-        if !rules.exist() && !self.has_journal().await {
-            return Journal::absent();
-        }
-        let has_outcomes = rules.need_outcomes() || self.has_profile(OUTCOMES_PROFILE).await;
-        Journal::new(holder, has_outcomes)
-    }
-
-    async fn has_journal(&self) -> bool {
-        self.has_profile(TOOLS_PROFILE).await
+    pub fn journal<'a>(&self, holder: &'a dyn Holder) -> Journal<'a> {
+        if self.has_profile(TOOLS_PROFILE) { Journal::new(holder) } else { Journal::absent() }
     }
 
     /// The argument `take` of a submission, and the turn for that step, if the worker can start another one.
-    pub async fn next_take(&self) -> Option<(Value, StartPermit)> {
+    pub fn next_take(&self) -> Option<(Value, StartPermit)> {
         let is_healthy = self.health.problem().is_none() && self.health.choices().is_some();
-        if !(is_healthy && self.wants_all.load(Ordering::Relaxed) && self.has_profile(TAKE_PROFILE).await) {
+        if !(is_healthy && self.wants_all.load(Ordering::Relaxed) && self.has_profile(TAKE_PROFILE)) {
             return None;
         }
         let mut take = json!({ "processes": self.args.process, "steps": self.args.step });
@@ -195,21 +176,14 @@ impl Worker {
         Some((take, self.rate.try_turn()?))
     }
 
-    async fn has_profile(&self, name: &str) -> bool {
-        let (profiles, asked_at) = &mut *self.profiles.lock().await;
-        if !profiles.iter().any(|profile| profile == name) && asked_at.elapsed() > PROFILE_CHECK_INTERVAL {
-            if let Ok(new) = self.server.call::<Description>("describe", &json!({}), FIRST_CALL_TIMEOUT).await {
-                *profiles = new.profiles;
-            }
-            *asked_at = Instant::now();
-        }
-        profiles.iter().any(|profile| profile == name)
+    fn has_profile(&self, name: &str) -> bool {
+        self.description.profiles.iter().any(|profile| profile == name)
     }
 
     /// Says so if no `--step` is one of a published process. A single unknown one may belong to a process that comes later.
     async fn unknown_step(&self) -> Option<String> {
         let first = self.args.step.first()?;
-        if !self.has_journal().await {
+        if !self.has_profile(TOOLS_PROFILE) {
             return None;
         }
         let filters = self.args.process.iter().map(|process| json!({ "process": process }));

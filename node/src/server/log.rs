@@ -71,7 +71,6 @@ fn with_crates(filter: &str) -> String {
         crates
             .into_iter()
             .chain(module.strip_prefix("web").map(|rest| format!(",quorate_web{rest}")))
-            .chain(module.strip_prefix("cli").into_iter().flat_map(former_commands))
             .chain(module.strip_prefix("server").map(|rest| format!(",quorate_service::node{rest}")))
     });
     // A filter need not name the module `jobs`: `quorate::outbox` and `quorate_service::outbox` work, too.
@@ -82,26 +81,9 @@ fn with_crates(filter: &str) -> String {
     std::iter::once(filter.to_owned()).chain(added).chain(jobs).collect()
 }
 
-/// A filter can name `quorate::cli`, or one of its modules. `rest` follows that path.
-fn former_commands(rest: &str) -> Vec<String> {
-    let parents: &[&str] =
-        if rest.starts_with("::") { &["", "::commands", "::dev", "::server"] } else { &["::commands", "::dev"] };
-    parents.iter().map(|parent| format!(",quorate{parent}{rest}")).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_filter_can_name_the_commands_as_cli() {
-        for filter in ["warn,quorate::cli=info", "warn,quorate::cli::reload=info,quorate::cli::dev=info"] {
-            let _default = registry().with(parse(filter).expect("a valid filter")).set_default();
-            assert!(tracing::enabled!(target: "quorate::commands::reload", tracing::Level::INFO));
-            assert!(tracing::enabled!(target: "quorate::dev", tracing::Level::INFO));
-            assert!(!tracing::enabled!(target: "quorate::server", tracing::Level::INFO));
-        }
-    }
 
     #[test]
     fn a_filter_can_name_modules_by_their_paths_in_this_crate() {

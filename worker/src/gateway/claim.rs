@@ -80,7 +80,7 @@ impl<'a> Claim<'a> {
     }
 
     pub fn caller(&self) -> Caller<'_> {
-        let (rules, journal) = (self.rules.clone(), Journal::new(self, true));
+        let (rules, journal) = (self.rules.clone(), Journal::new(self));
         let mut caller = Caller::at(self.place.clone(), rules, journal, &self.gateway.toolbox);
         caller.is_draining = Some(&self.gateway.is_stopping);
         caller

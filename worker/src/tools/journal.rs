@@ -117,8 +117,6 @@ impl Recorded {
 pub struct Journal<'a> {
     /// The holder of the claim, or `None` if the server has no journal.
     holder: Option<&'a dyn Holder>,
-    /// Whether the server has `quorate-outcomes-1`.
-    has_outcomes: bool,
     /// How often a program or a workflow has started in this claim. A model has one try, since its conversation lasts for the whole claim.
     starts: AtomicU32,
     /// Whether the same call twice in a try means two effects.
@@ -133,7 +131,7 @@ struct UnsentRecords {
     since: Instant,
 }
 
-/// Reports a read, or a call to a server without `quorate-outcomes-1`. That server would count a call not made, so a person must see it.
+/// Reports a read. The server has no outcome for a read that was not made.
 fn short_ending(result: &CallResult) -> Value {
     let outcome = if result.outcome == Outcome::NotMade { Outcome::Unknown } else { result.outcome };
     json!({ "outcome": outcome, "result": result.text.chars().take(SHORT_RESULT_CHARS).collect::<String>() })
@@ -163,20 +161,14 @@ fn with_a_person(cause: &str) -> Failure {
 }
 
 impl<'a> Journal<'a> {
-    pub fn new(holder: &'a dyn Holder, has_outcomes: bool) -> Self {
-        Self { holder: Some(holder), has_outcomes, ..Self::absent() }
+    pub fn new(holder: &'a dyn Holder) -> Self {
+        Self { holder: Some(holder), ..Self::absent() }
     }
 
     /// Records nothing, and permits everything.
     pub fn absent() -> Self {
         let unsent = UnsentRecords { reads: Vec::new(), outcome: None, since: Instant::now() };
-        Self {
-            holder: None,
-            has_outcomes: false,
-            starts: AtomicU32::new(0),
-            is_program: AtomicBool::new(false),
-            unsent: Mutex::new(unsent),
-        }
+        Self { holder: None, starts: AtomicU32::new(0), is_program: AtomicBool::new(false), unsent: Mutex::new(unsent) }
     }
 
     fn unsent(&self) -> MutexGuard<'_, UnsentRecords> {
@@ -201,10 +193,8 @@ impl<'a> Journal<'a> {
         // The claim ends with this call if its outcome is unknown.
         self.send_reads().await;
         let mut call = json!({ "tool": tool, "arguments": arguments });
-        if self.has_outcomes {
-            call["try"] = self.starts.load(Ordering::Relaxed).max(1).into();
-            call["program"] = self.is_program.load(Ordering::Relaxed).into();
-        }
+        call["try"] = self.starts.load(Ordering::Relaxed).max(1).into();
+        call["program"] = self.is_program.load(Ordering::Relaxed).into();
         if let Some(schema) = schema {
             call["schema"] = schema.into();
         }
@@ -284,11 +274,7 @@ impl<'a> Journal<'a> {
 
     /// Returns the outcome by the rule of success. Fails if the work must not go on.
     pub async fn end(&self, permit: &Permit, result: &CallResult) -> Result<Outcome, Failure> {
-        let answer = if self.has_outcomes {
-            self.send_whole_ending(permit, result).await
-        } else {
-            self.send_ending(permit, short_ending(result)).await
-        };
+        let answer = self.send_whole_ending(permit, result).await;
         let reply: CallReply = views::lenient(&answer.map_err(Failure::Lost)?);
         let outcome = reply.outcome.as_deref().and_then(parse_outcome).unwrap_or(result.outcome);
         if reply.is_escalated() {

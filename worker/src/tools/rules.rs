@@ -68,14 +68,6 @@ impl Rules {
         self.actions().and_then(|actions| actions.make.clone()).unwrap_or_default()
     }
 
-    /// Whether a rule has a field that only a server with `quorate-outcomes-1` knows.
-    pub fn need_outcomes(&self) -> bool {
-        let mut rules = self.only().into_iter().flat_map(OrderedMap::iter);
-        self.have_actions()
-            || rules
-                .any(|(_, rule)| rule.success.is_present() || rule.required.is_some() || rule.key_argument.is_some())
-    }
-
     pub fn name_server(&self, server: &str) -> bool {
         let lists = self.only().into_iter().chain(self.actions().map(|actions| &actions.propose));
         lists.flat_map(OrderedMap::iter).any(|(tool, _)| tool.rsplit_once('/').is_some_and(|(own, _)| own == server))

@@ -1,4 +1,4 @@
-//! The page shows each blocker once. The status also has their sentences among its problems, for older clients.
+//! The page shows each blocker once. The status also has their sentences among its problems.
 
 use quorate_model::admin::{BlockerStatus, ClusterStatus};
 
