@@ -16,7 +16,6 @@ use quorate_proto::{Caller, Code, FeatureLevels, Grant, Refusal, Reply, RunId, W
 use quorate_statemachine::shard::actions::correction;
 use quorate_statemachine::shard::refuse::run_not_found;
 
-use super::runs::check_reason;
 use super::take::item_id;
 use super::{Human, Inspector, OperationError, Operations, Owner, typed};
 use crate::api::envelope::{invalid, retry};
