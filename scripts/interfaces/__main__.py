@@ -1,18 +1,20 @@
-"""Checks that this tree still has the interfaces of all releases.
+"""Checks that this tree has the interfaces of the last release, except for what the changelog lists.
 
     python3 scripts/interfaces check BINARY
     python3 scripts/interfaces freeze BINARY SOURCE COMMIT
 
 Each interface is a set of lines, such as `dev --nodes VALUE`. `freeze` writes those of a release, from its binary and
-its source folder, to tests/released/COMMIT/interfaces. `check` fails if this tree lacks a released line. New lines
-pass, except `X requires Y` for a released X: old callers do not send Y. exceptions.txt lists what cannot be kept.
+its source folder, to tests/released/COMMIT/interfaces, and deletes those of the release before it. `check` fails if
+this tree lacks a released line. New lines pass, except `X requires Y` for a released X: old callers do not send Y.
+changelog.py says how to list a wanted change.
 """
 
 import hashlib
-import re
+import shutil
 import sys
 from pathlib import Path
 
+import changelog
 import command_line
 import definitions
 import dev_server
@@ -20,7 +22,6 @@ import library
 import rust_items
 
 ROOT = Path(__file__).resolve().parents[2]
-EXCEPTIONS = Path(__file__).with_name("exceptions.txt")
 REQUIRES = " requires "
 
 # The lines of each interface, by its name.
@@ -39,11 +40,19 @@ def describe(binary: Path, source: Path, released_flags: set[str]) -> Interfaces
     }
 
 
+def last_release() -> Path:
+    folders = list(ROOT.glob("tests/released/*/interfaces"))
+    if len(folders) != 1:
+        sys.exit("only the last release must have a folder tests/released/COMMIT/interfaces; restore it with git")
+    return folders[0]
+
+
 def freeze(binary: Path, source: Path, commit: str) -> None:
     folder = ROOT / "tests/released" / commit / "interfaces"
     if folder.exists():
         sys.exit(f"{folder} exists, and a release never changes; name the commit of a new release")
-    interfaces = describe(binary, source, set())
+    previous = last_release()
+    interfaces = describe(binary, source, read_release(previous)["flags"])
     interfaces["library"] = rust_items.Items(library.documentation(ROOT, source)).lines()
     folder.mkdir(parents=True)
     sums = ""
@@ -53,6 +62,7 @@ def freeze(binary: Path, source: Path, commit: str) -> None:
             (folder / f"{name}.txt").write_bytes(content)
             sums += f"{hashlib.sha256(content).hexdigest()}  {name}.txt\n"
     (folder / "SHA256SUMS").write_text(sums)
+    shutil.rmtree(previous)
 
 
 def read_release(folder: Path) -> Interfaces:
@@ -72,39 +82,21 @@ def breaking_changes(released: set[str], current: set[str]) -> list[str]:
     return sorted(lost + stricter)
 
 
-def without_exceptions(changes: list[str]) -> list[str]:
-    """An exception that matches nothing is an error, too."""
-    unused = []
-    for exception in EXCEPTIONS.read_text().splitlines():
-        if exception and not exception.startswith("#"):
-            pattern = ".*".join(map(re.escape, exception.split("*")))
-            others = [change for change in changes if not re.fullmatch(pattern, change)]
-            if others == changes:
-                unused.append(f"{EXCEPTIONS}: delete this line, which matches nothing: {exception}")
-            changes = others
-    return changes + unused
-
-
 def check(binary: Path) -> None:
-    releases = {folder.parent.name: read_release(folder) for folder in sorted(ROOT.glob("tests/released/*/interfaces"))}
-    if not releases:
-        sys.exit("tests/released/*/interfaces does not exist; restore it with git")
-
-    def released(name: str) -> set[str]:
-        return {line for interfaces in releases.values() for line in interfaces[name]}
-
-    current = describe(binary, ROOT, released("flags"))
-    current["library"] = library.lines_that_compile(ROOT, released("library"))
+    folder = last_release()
+    released = read_release(folder)
+    current = describe(binary, ROOT, released["flags"])
+    current["library"] = library.lines_that_compile(ROOT, released["library"])
     changes = [
-        f"{commit} {name} {change}"
-        for commit, interfaces in releases.items()
-        for name, lines in interfaces.items()
-        for change in breaking_changes(lines, current[name])
+        changelog.Change(name, line)
+        for name, lines in released.items()
+        for line in breaking_changes(lines, current[name])
     ]
-    if errors := without_exceptions(changes):
-        fix = "Keep each released name or an alias, and make new input optional (docs/reference/compatibility.md)."
+    listed = changelog.listed_breaks((ROOT / "CHANGELOG.md").read_text(encoding="utf-8"))
+    if errors := changelog.differences(changes, listed):
+        fix = "Keep each released name, or list its change in CHANGELOG.md (docs/contributors/formats.md)."
         sys.exit("\n".join([*errors, fix]))
-    print(f"This tree has the interfaces of {', '.join(releases)}, except those in {EXCEPTIONS.name}.")
+    print(f"This tree has the interfaces of {folder.parent.name}, except for the changelog's breaking changes.")
 
 
 def main(arguments: list[str]) -> None:

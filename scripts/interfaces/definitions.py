@@ -60,11 +60,9 @@ def operation_lines(name: str, operation: Any, document: Any) -> Iterator[str]:
     yield from [name, f"{name} is named {operation['operationId']}"]
     for given in operation.get("parameters", []):
         *_, parameter = alternatives(given, document)
-        # The documents of 2b474ee and 896ce22 describe optional parameters of the query as parts of the path.
-        is_query = parameter["in"] == "path" and f"{{{parameter['name']}}}" not in name
-        place = f"{'query' if is_query else parameter['in']} {parameter['name']}"
+        place = f"{parameter['in']} {parameter['name']}"
         yield from set(schema_lines(f"{name} {place}", parameter["schema"], document, True)) - {f"{name} {place}: null"}
-        if parameter.get("required") and not is_query:
+        if parameter.get("required"):
             yield f"{name} requires {place}"
     body = operation.get("requestBody", {})
     if body.get("required"):
@@ -95,10 +93,7 @@ def mcp_tools(tools: Any, source: Path) -> set[str]:
 
 def chart(source: Path) -> set[str]:
     """The schema lists all values, since it refuses unknown ones."""
-    file = source / "deploy/helm/quorate/values.schema.json"
-    if not file.exists():
-        return set()
-    schema = json.loads(file.read_text())
+    schema = json.loads((source / "deploy/helm/quorate/values.schema.json").read_text())
     return set(schema_lines("values", schema, schema, True))
 
 

@@ -35,10 +35,7 @@ def describe(binary: Path, source: Path) -> dict[str, set[str]]:
         with suppress(urllib.error.HTTPError):
             http(mcp, "invalid", {"method": "tools/list"})
         scrapes = "".join(http(f"{admin}/metrics", token) for admin in dev["admin"])
-        plain_http: set[str] = set()
-        # Releases before 0.2.0 have none.
-        with suppress(urllib.error.HTTPError):
-            plain_http = definitions.openapi(json.loads(http(f"{mcp.removesuffix('/mcp')}/api/v1/openapi.json", token)))
+        plain_http = definitions.openapi(json.loads(http(f"{mcp.removesuffix('/mcp')}/api/v1/openapi.json", token)))
         return {
             "http": plain_http,
             "mcp": definitions.mcp_tools(tools, source),
@@ -86,14 +83,13 @@ def scraped_metrics(text: str) -> Iterator[str]:
         for label, value in re.findall(r'[{,](\w+)="([^"]*)"', line):
             yield f"{name}{{{label}}}"
             # These labels always have all their values. Only Linux reports open files.
-            if kind == "gauge" and label in ("limit", "matter", "reason") and value != "open_files":
+            if kind == "gauge" and label in ("limit", "reason") and value != "open_files":
                 yield f"{name}{{{label}={value}}}"
 
 
 def documented_metrics(source: Path) -> Iterator[str]:
     """`quorate dev` has no backup, TLS or traces. node/tests/cluster/metrics.rs checks this page with them."""
-    page = source / "docs/operators/metrics.md"
-    text = page.read_text() if page.exists() else ""
+    text = (source / "docs/operators/metrics.md").read_text()
     for name, kind, labels in re.findall(r"^\| `((?:quorate|process)_\w+)` \| (\w+) \|([^|]*)", text, re.MULTILINE):
         yield from [name, f"{name}: {kind}", *(f"{name}{{{label}}}" for label in re.findall(r"\w+", labels))]
 
@@ -132,8 +128,7 @@ def json_output(binary: Path, folder: Path, token: str) -> set[str]:
     call("process list --drafts")
     call("process show --draft", "p")
     call("process publish", "p", "--role", "lead=g_ops")
-    for command in ("map", "bind"):
-        call(f"process {command}", "p", "--version", "1", "--role", "lead=g_ops")
+    call("process bind", "p", "--version", "1", "--role", "lead=g_ops")
     for command in ("show", "retire", "restore"):
         call(f"process {command}", "p")
     call("process show unknown")
