@@ -51,7 +51,7 @@ impl std::io::Write for QueuedStderr {
 fn parse(filter: &str) -> anyhow::Result<EnvFilter> {
     // The libraries log too much at other levels: openraft each vote, rmcp each call, and object_store each retry. When a group
     // stops, `raft_inner` logs an error for each message that still arrives. The filter can still name them.
-    let mut filter = with_crates(filter);
+    let mut filter = filter.to_owned();
     for (library, level) in
         [("openraft", "error"), ("openraft::raft::raft_inner", "off"), ("rmcp", "warn"), ("object_store", "warn")]
     {
@@ -62,46 +62,9 @@ fn parse(filter: &str) -> anyhow::Result<EnvFilter> {
     EnvFilter::try_new(filter).context("invalid log filter")
 }
 
-/// A filter can name a module by its path in this crate, such as `quorate::raft`. Adds its path in the crate that has it.
-fn with_crates(filter: &str) -> String {
-    let modules = filter.split(',').filter_map(|directive| directive.trim().strip_prefix("quorate::"));
-    let added = modules.flat_map(|module| {
-        let crates =
-            ["env", "adapters", "raft", "cluster", "service", "http"].map(|name| format!(",quorate_{name}::{module}"));
-        crates
-            .into_iter()
-            .chain(module.strip_prefix("web").map(|rest| format!(",quorate_web{rest}")))
-            .chain(module.strip_prefix("server").map(|rest| format!(",quorate_service::node{rest}")))
-    });
-    // A filter need not name the module `jobs`: `quorate::outbox` and `quorate_service::outbox` work, too.
-    let jobs = filter.split(',').map(str::trim).filter_map(|directive| {
-        let module = directive.strip_prefix("quorate::").or_else(|| directive.strip_prefix("quorate_service::"))?;
-        Some(format!(",quorate_service::jobs::{module}"))
-    });
-    std::iter::once(filter.to_owned()).chain(added).chain(jobs).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_filter_can_name_modules_by_their_paths_in_this_crate() {
-        let filter = parse("warn,quorate::raft=debug,quorate::web::inbox=debug").expect("a valid filter");
-        let _default = registry().with(filter).set_default();
-        assert!(tracing::enabled!(target: "quorate_raft::raft::groups", tracing::Level::DEBUG));
-        assert!(tracing::enabled!(target: "quorate_web::inbox", tracing::Level::DEBUG));
-        assert!(!tracing::enabled!(target: "quorate_service::api", tracing::Level::DEBUG));
-    }
-
-    #[test]
-    fn a_filter_can_name_a_job_without_its_parent_module() {
-        let filter = parse("warn,quorate::outbox=debug,quorate_service::timers=debug").expect("a valid filter");
-        let _default = registry().with(filter).set_default();
-        assert!(tracing::enabled!(target: "quorate_service::jobs::outbox", tracing::Level::DEBUG));
-        assert!(tracing::enabled!(target: "quorate_service::jobs::timers", tracing::Level::DEBUG));
-        assert!(!tracing::enabled!(target: "quorate_service::jobs::homes", tracing::Level::DEBUG));
-    }
 
     #[test]
     fn retries_of_the_object_store_are_logged_only_on_request() {
