@@ -14,7 +14,7 @@ use crate::sample::{list, text};
 pub fn differences(path: &str, old: &Value, new: &Value) -> Vec<String> {
     match (old, new) {
         // Up to 0.5.0, whoever could lift no limit could not have the call checked again either.
-        _ if new["checksAgain"] == true && old["refused"]["returned"].is_string() => {
+        _ if new["checksAgain"] == true && old["checksAgain"].is_null() && old["refused"]["returned"].is_string() => {
             let mut released = new.clone();
             released["answers"].as_array_mut().unwrap().retain(|answer| answer != "returned");
             (released["refused"]["returned"], released["checksAgain"]) =
