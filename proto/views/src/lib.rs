@@ -47,6 +47,7 @@ extern crate self as quorate_views;
 pub mod actions;
 pub mod amendment;
 pub mod call_reply;
+pub mod chat;
 pub mod claim;
 mod codec;
 pub mod envelope;

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use quorate_chat::Dialect;
+use quorate_views::chat::Dialect;
 use quorate_views::claim::ClaimedStep;
 use quorate_views::report::Report;
 use serde_json::{Value, json};

@@ -30,7 +30,7 @@ impl Endpoint {
     /// Checks the address, the key and the name for free. Returns whether there is a doubt, which only a chat request can
     /// settle: servers have aliases for models, and some take the key for this list in another header.
     pub async fn doubts(&self, model: &str) -> Result<bool, Rejection> {
-        match self.send(self.http.get(quorate_chat::url(&self.base_url, "models")), CHECK_TIMEOUT).await {
+        match self.send(self.http.get(quorate_views::chat::url(&self.base_url, "models")), CHECK_TIMEOUT).await {
             Ok(list) => {
                 // Gemini and Ollama list longer names.
                 let names = [model.to_owned(), format!("models/{model}"), format!("{model}:latest")];
@@ -46,7 +46,7 @@ impl Endpoint {
 
     /// Returns a response that has a choice.
     pub async fn complete(&self, request: String, timeout: Duration) -> Result<Value, Rejection> {
-        let post = self.http.post(quorate_chat::url(&self.base_url, "chat/completions"));
+        let post = self.http.post(quorate_views::chat::url(&self.base_url, "chat/completions"));
         let response = self.send(post.header(CONTENT_TYPE, "application/json").body(request), timeout).await?;
         let choice = &response["choices"][0];
         // OpenRouter has sent the status 200 before the provider behind it fails.
@@ -68,7 +68,7 @@ impl Endpoint {
     async fn send(&self, mut request: RequestBuilder, timeout: Duration) -> Result<Value, Rejection> {
         if !self.key.is_empty() {
             request = request.bearer_auth(&self.key);
-            if quorate_chat::needs_api_key_header(&self.base_url) {
+            if quorate_views::chat::needs_api_key_header(&self.base_url) {
                 request = request.header("api-key", &self.key);
             }
         }

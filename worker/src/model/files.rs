@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use quorate_chat::{Dialect, Feature};
+use quorate_views::chat::{Dialect, Feature};
 use serde_json::{Value, json};
 
 use crate::log::shorten;

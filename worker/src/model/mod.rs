@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, anyhow, ensure};
 use prometheus_client::metrics::counter::Counter;
-use quorate_chat::{Dialect, Feature, LearnedDialect};
+use quorate_views::chat::{Dialect, Feature, LearnedDialect};
 use serde_json::{Map, Value, json};
 
 pub use self::conversation::Conversation;

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use quorate_chat::{Dialect, Feature};
+use quorate_views::chat::{Dialect, Feature};
 use serde_json::Value;
 
 use crate::log::shorten;

@@ -1,7 +1,7 @@
 //! Writes a chat request in the dialect of its server.
 
 use agentprocess::json::Object;
-use quorate_chat::{Dialect, Feature};
+use quorate_views::chat::{Dialect, Feature};
 use serde_json::{Map, Value, json};
 
 use super::files::Files;

@@ -1,7 +1,7 @@
 //! The parameters of a question, as far as the model accepts them.
 
 use agentprocess::json::Object;
-use quorate_chat::{Dialect, Feature};
+use quorate_views::chat::{Dialect, Feature};
 
 /// The alternatives to request for a token: the most that any server allows, and the limit of some Azure deployments.
 const TOP_LOGPROBS: u64 = 20;

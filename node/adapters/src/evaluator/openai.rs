@@ -9,11 +9,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use agentprocess::json::{self, Number, Object, Value};
 use agentprocess::{Question, QuestionKind};
 use futures_util::future::{BoxFuture, try_join_all};
-use quorate_chat::{Dialect, LearnedDialect};
 use quorate_env::evaluator::response::{probability, shortened, unexpected};
 use quorate_env::evaluator::{Endpoint, Evaluated, EvaluatorError, EvaluatorRequest};
 use quorate_env::rejection::Rejection;
 use quorate_proto::Answer;
+use quorate_views::chat::{Dialect, LearnedDialect};
 
 use super::dialect::{self, AnswerFormat};
 use super::request::JsonClient;
@@ -48,7 +48,7 @@ impl OpenAi {
     /// The path of `base_url` ends before `/chat/completions`. It may have a query.
     pub fn new(client: impl Into<ServiceClient>, base_url: &str, model: String, api_key: Option<String>) -> Self {
         Self {
-            client: JsonClient::new(client.into(), quorate_chat::url(base_url, "chat/completions"), api_key),
+            client: JsonClient::new(client.into(), quorate_views::chat::url(base_url, "chat/completions"), api_key),
             model,
             reasoning_effort: None,
             dialect: LearnedDialect::default(),

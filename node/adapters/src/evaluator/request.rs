@@ -26,7 +26,7 @@ impl JsonClient {
         let mut post = self.client.post_json(&self.url, Value::from(request.clone()).to_string());
         if let Some(key) = &self.api_key {
             post = post.bearer_auth(key);
-            if quorate_chat::needs_api_key_header(&self.url) {
+            if quorate_views::chat::needs_api_key_header(&self.url) {
                 post = post.header("api-key", key);
             }
         }
