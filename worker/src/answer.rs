@@ -160,7 +160,7 @@ pub fn needs_evidence(step: &Value, kind: &str) -> bool {
 
 /// Numbers keep all their digits: see [`exact`].
 pub fn parse_object(text: &str) -> Result<Map<String, Value>, Failure> {
-    let text = text.trim_start_matches('\u{feff}').trim();
+    let text = text.trim();
     if text.is_empty() {
         return Err(Failure::retry("the result is empty; it must be one JSON object"));
     }

@@ -98,8 +98,7 @@ impl Secret {
         match self {
             Self::Fixed(text) => Ok(text.trim().to_owned()),
             Self::File(file) => {
-                let text = std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
-                let text = text.trim_start_matches('\u{feff}');
+                let text = crate::read_text(file).with_context(|| format!("cannot read {}", file.display()))?;
                 ensure!(text.trim().lines().count() == 1, "{} must contain exactly one line", file.display());
                 Ok(text.trim().to_owned())
             }

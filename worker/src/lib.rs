@@ -43,6 +43,8 @@ mod verdict;
 mod views;
 mod worker;
 
+use std::io;
+use std::path::Path;
 use std::pin::Pin;
 
 pub use args::Args;
@@ -52,6 +54,11 @@ pub use script::{ActionsArgs, CallArgs, actions, call};
 pub use task::EarlierFile;
 pub use tools::schema::correction_mismatch;
 pub use tools::{Replay, Replayed};
+
+/// Reads a text file that a person has saved.
+pub fn read_text(file: impl AsRef<Path>) -> io::Result<String> {
+    quorate_views::encoding::decode(&std::fs::read(file)?, None).map_err(io::Error::other)
+}
 
 /// Works until a signal arrives or, with `--once`, until no step is ready.
 ///

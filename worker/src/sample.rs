@@ -97,8 +97,8 @@ pub async fn run(file: &Path, args: &Args, signals: &mut StopSignals) -> anyhow:
 }
 
 fn read(file: &Path) -> anyhow::Result<Task> {
-    let text = std::fs::read_to_string(file)?;
-    let sample: Sample = serde_json::from_str(text.trim_start_matches('\u{feff}'))?;
+    let text = crate::read_text(file)?;
+    let sample: Sample = serde_json::from_str(&text)?;
     let named = |name: Option<String>| name.unwrap_or_else(|| "sample".to_owned());
     let mode = sample.mode.unwrap_or_else(|| "test".to_owned());
     let ready = ReadyStep {

@@ -169,7 +169,7 @@ impl Usage {
         struct Reported {
             usage: Value,
         }
-        let Ok(Reported { usage }) = serde_json::from_str(result.trim_start_matches('\u{feff}')) else { return };
+        let Ok(Reported { usage }) = serde_json::from_str(result) else { return };
         let count =
             |names: &[&str]| names.iter().find_map(|name| usage[name].as_u64()).map(|count| count.min(COUNT_MAX));
         if let Some(model) = usage["model"].as_str() {

@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::path::Path;
 
+use quorate_views::encoding::decode;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
@@ -40,8 +41,7 @@ pub(super) fn read_text(path: &Path) -> Result<String, ConfigError> {
         return Err(error(format!("larger than {FILE_BYTES_MAX} bytes; is this a settings file?")));
     }
     let bytes = std::fs::read(path).map_err(|e| error(format!("cannot read the settings file: {e}")))?;
-    let text = String::from_utf8(bytes).map_err(|_| error("not valid UTF-8; save it as UTF-8".to_owned()))?;
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    decode(&bytes, None).map_err(|e| error(e.to_string()))
 }
 
 /// `text` is that of the file `path`.

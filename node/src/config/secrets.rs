@@ -6,8 +6,8 @@ use agentprocess::is_valid_id;
 use anyhow::anyhow;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_model::input::decode;
 use quorate_service::organization::Secret;
+use quorate_views::encoding::decode;
 
 use super::validate::WEBHOOK_SECRET_BYTES_MIN;
 use super::{Config, Errors, Organization};
@@ -20,7 +20,7 @@ pub(super) fn read(secret: &Secret, environment: &dyn Fn(&str) -> Option<String>
         }
         (None, Some(file)) => {
             let bytes = std::fs::read(file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
-            decode(&bytes).ok_or_else(|| format!("{} is no text; save it as UTF-8", file.display()))?
+            decode(&bytes, None).map_err(|error| format!("{}: {error}", file.display()))?
         }
         (None, None) | (Some(_), Some(_)) => return Err("set either secret_env or secret_file".to_owned()),
     };

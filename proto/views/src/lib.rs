@@ -40,6 +40,8 @@
 //! An enum is a string: the name of its variant in snake case. With `#[view(tag = "kind")]`, it is an object whose field `kind` has
 //! that name. A variant with `#[view(other)]` takes all unknown names. It can hold the `String`, or the whole `Object` if there is a
 //! tag. `#[view(rename = "name")]` names a field or a variant.
+//!
+//! Two modules have no views, but code that both the server and the worker need: [`chat`] and [`encoding`].
 
 // The derive macro names this crate.
 extern crate self as quorate_views;
@@ -50,6 +52,7 @@ pub mod call_reply;
 pub mod chat;
 pub mod claim;
 mod codec;
+pub mod encoding;
 pub mod envelope;
 pub mod held_call;
 pub mod input_file;

@@ -60,8 +60,8 @@ fn has_odd_key(map: &Map<String, Value>) -> bool {
 pub fn read(file: Option<&Path>) -> anyhow::Result<Value> {
     let mut config = Map::new();
     if let Some(file) = file {
-        let text = std::fs::read_to_string(file).with_context(|| file.display().to_string())?;
-        config = parse(text.trim_start_matches('\u{feff}'))?;
+        let text = crate::read_text(file).with_context(|| file.display().to_string())?;
+        config = parse(&text)?;
     }
     if let Some(section) = OWN_SECTIONS.iter().find(|section| config.contains_key(**section)) {
         bail!("remove the section {section}: the worker controls it");

@@ -67,13 +67,13 @@ pub fn changes(old: &Tool, new: &Tool) -> Vec<(&'static str, Value, Value)> {
 impl AcceptedTools {
     /// Reads the file of accepted tools, or returns `None` if it does not exist.
     pub fn read(file: &Path) -> anyhow::Result<Option<Self>> {
-        let text = match std::fs::read_to_string(file) {
+        let text = match crate::read_text(file) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             text => text.with_context(|| format!("cannot read {}", file.display()))?,
         };
         let invalid =
             || format!("{} is invalid; repair it, or delete it and run quorate gateway accept", file.display());
-        Self::parse(text.trim_start_matches('\u{feff}')).with_context(invalid).map(Some)
+        Self::parse(&text).with_context(invalid).map(Some)
     }
 
     fn parse(text: &str) -> anyhow::Result<Self> {

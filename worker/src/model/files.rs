@@ -2,7 +2,9 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use mime_guess::Mime;
 use quorate_views::chat::{Dialect, Feature};
+use quorate_views::encoding::{Encoding, decode};
 use serde_json::{Value, json};
 
 use crate::log::shorten;
@@ -35,7 +37,7 @@ enum Content {
     Image(String),
     Pdf(String),
     /// Why the model does not get it.
-    Missing(&'static str),
+    Missing(String),
 }
 
 impl Files {
@@ -43,9 +45,9 @@ impl Files {
         let (mut files, mut chars_left) = (Vec::new(), TEXT_CHARS);
         for file in earlier.iter().take(FILES_MAX) {
             let content = if file.bytes > bytes_left {
-                Content::Missing("it exceeds the worker's limit for files")
+                Content::Missing("it exceeds the worker's limit for files".to_owned())
             } else {
-                content(&tokio::fs::read(&file.path).await?, &mut chars_left)
+                content(&tokio::fs::read(&file.path).await?, charset(&file.content_type), &mut chars_left)
             };
             if !matches!(content, Content::Missing(_)) {
                 bytes_left -= file.bytes;
@@ -60,7 +62,7 @@ impl Files {
     /// Leaves all contents out. Returns whether there were any.
     pub fn withdraw(&mut self) -> bool {
         let shown = self.files.iter_mut().filter(|file| !matches!(file.content, Content::Missing(_)));
-        shown.map(|file| file.content = Content::Missing("it does not fit into your context")).count() > 0
+        shown.map(|file| file.content = Content::Missing("it does not fit into your context".to_owned())).count() > 0
     }
 
     /// The names of the files that the model does not get.
@@ -131,8 +133,13 @@ fn media_part(feature: Feature, url: &str) -> Value {
     }
 }
 
-/// Judges by the bytes: an uploader can state any type, and a server refuses a wrong one.
-fn content(bytes: &[u8], chars_left: &mut usize) -> Content {
+/// The encoding that the uploader has declared, as in `text/csv; charset=windows-1252`.
+fn charset(content_type: &str) -> Option<&'static Encoding> {
+    Encoding::for_label(content_type.parse::<Mime>().ok()?.get_param("charset")?.as_str().as_bytes())
+}
+
+/// Judges the type by the bytes: an uploader can state any type, and a server refuses a wrong one.
+fn content(bytes: &[u8], charset: Option<&'static Encoding>, chars_left: &mut usize) -> Content {
     let url = |media_type: &str| format!("data:{media_type};base64,{}", STANDARD.encode(bytes));
     match bytes {
         [b'%', b'P', b'D', b'F', b'-', ..] => Content::Pdf(url(PDF)),
@@ -140,10 +147,10 @@ fn content(bytes: &[u8], chars_left: &mut usize) -> Content {
         [0xff, 0xd8, 0xff, ..] => Content::Image(url("image/jpeg")),
         [b'G', b'I', b'F', b'8', b'7' | b'9', b'a', ..] => Content::Image(url("image/gif")),
         [b'R', b'I', b'F', b'F', _, _, _, _, b'W', b'E', b'B', b'P', ..] => Content::Image(url("image/webp")),
-        _ => match decode(bytes) {
-            None => Content::Missing("it is no text, image or PDF"),
-            Some(_) if *chars_left == 0 => Content::Missing("the texts before it are too long"),
-            Some(text) => {
+        _ => match decode(bytes, charset) {
+            Err(error) => Content::Missing(format!("it is no image or PDF, and as text, {error}")),
+            Ok(_) if *chars_left == 0 => Content::Missing("the texts before it are too long".to_owned()),
+            Ok(text) => {
                 let mut start: String = text.chars().take(*chars_left).collect();
                 *chars_left -= start.chars().count();
                 if start.len() < text.len() {
@@ -153,17 +160,4 @@ fn content(bytes: &[u8], chars_left: &mut usize) -> Content {
             }
         },
     }
-}
-
-/// Spreadsheets also export UTF-16, and encodings of one byte, which are read as Latin-1.
-fn decode(bytes: &[u8]) -> Option<String> {
-    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        String::from_utf16_lossy(&rest.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
-    };
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        _ => str::from_utf8(bytes).map_or_else(|_| bytes.iter().copied().map(char::from).collect(), str::to_owned),
-    };
-    (!text.contains(|c| matches!(c, '\0'..='\u{6}'))).then(|| text.trim_start_matches('\u{feff}').to_owned())
 }

@@ -11,6 +11,7 @@ use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
+use quorate_views::encoding::decode;
 use rustix::fs::{Mode, OFlags};
 use serde::Serialize;
 
@@ -126,10 +127,9 @@ impl Script {
             String::from_utf8_lossy(stdout).lines().for_each(|line| children.progress.log(line));
         }
         let bytes = if is_printed { stdout } else { &written };
-        String::from_utf8_lossy(bytes).trim().clone_into(result);
-        let text = str::from_utf8(bytes)
-            .map_err(|error| Failure::Undeliverable(format!("the result is not UTF-8: {error}")))?;
-        let fields = parse_object(text).map_err(|failure| {
+        let text = decode(bytes, None).map_err(|error| Failure::Undeliverable(format!("the result: {error}")))?;
+        text.trim().clone_into(result);
+        let fields = parse_object(&text).map_err(|failure| {
             let Failure::Retry(issues) = failure else { return failure };
             let advice = "\nIf the program prints other text, let it write its result to $QUORATE_RESULT.";
             Failure::Undeliverable(issues.concat() + if is_printed { advice } else { "" })

@@ -95,7 +95,7 @@ struct Entry {
 
 /// A mistake in the entry of one server does not affect the others.
 pub fn read(file: &Path) -> anyhow::Result<BTreeMap<String, anyhow::Result<ServerConfig>>> {
-    let mut root: Map<String, Value> = serde_json::from_slice(&plain_json(&std::fs::read(file)?))?;
+    let mut root: Map<String, Value> = serde_json::from_slice(&plain_json(crate::read_text(file)?))?;
     let mut nested = root.remove("mcp").and_then(|mcp| mcp.as_object().cloned()).unwrap_or_default();
     let lists = [root.remove("mcpServers"), root.remove("servers"), nested.remove("servers")];
     ensure!(lists.iter().any(Option::is_some), "it has neither mcpServers nor servers");
@@ -183,8 +183,8 @@ fn refuse_limits(unknown: &Map<String, Value>) -> anyhow::Result<()> {
 /// Lines of `NAME=VALUE`, as shells and dotenv libraries read them, but without variables.
 fn read_env_file(file: &str) -> anyhow::Result<BTreeMap<String, String>> {
     let mut variables = BTreeMap::new();
-    let text = std::fs::read_to_string(file)?;
-    for (line, number) in text.trim_start_matches('\u{feff}').lines().map(str::trim).zip(1..) {
+    let text = crate::read_text(file)?;
+    for (line, number) in text.lines().map(str::trim).zip(1..) {
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
@@ -241,9 +241,9 @@ impl Variables {
     }
 }
 
-/// Blanks what editors allow beyond JSON: a byte order mark, comments and trailing commas. Errors keep their line and column.
-fn plain_json(text: &[u8]) -> Vec<u8> {
-    let mut text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text).to_vec();
+/// Blanks what editors allow beyond JSON: comments and trailing commas. Errors keep their line and column.
+fn plain_json(text: String) -> Vec<u8> {
+    let mut text = text.into_bytes();
     let (mut at, mut comma) = (0, None);
     while at < text.len() {
         let rest = &text[at..];

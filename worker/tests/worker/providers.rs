@@ -239,14 +239,15 @@ async fn a_free_form_output_works_where_only_strict_schemas_are_taken() {
     fixture.accepted(&run).await;
 }
 
-/// Starts a run whose step `work` follows a step with four files.
+/// Starts a run whose step `work` follows a step with five files.
 async fn start_with_files(fixture: &Fixture) -> String {
     let run = fixture.start("files", "pay").await;
-    let files: [(&str, &[u8]); 4] = [
-        ("scan.pdf", b"%PDF-1.7 scan"),
-        ("photo.jpg", b"\x89PNG\r\n\x1a\n photo"),
-        ("lines.csv", b"Caf\xe9;12"),
-        ("archive.zip", b"PK\x03\x04"),
+    let files: [(&str, &str, &[u8]); 5] = [
+        ("scan.pdf", "application/octet-stream", b"%PDF-1.7 scan"),
+        ("photo.jpg", "application/octet-stream", b"\x89PNG\r\n\x1a\n photo"),
+        ("lines.csv", "text/csv; charset=windows-1252", b"Caf\xe9;12 \x80"),
+        ("undeclared.csv", "text/csv", b"item;price\nTh\xe9;3 \x80"),
+        ("archive.zip", "application/octet-stream", b"PK\x03\x04\x14\0"),
     ];
     let agent = quorate_load::client::Client::new(
         quorate_load::client::http(1).unwrap(),
@@ -260,8 +261,8 @@ async fn start_with_files(fixture: &Fixture) -> String {
     };
     let token = call("claim", json!({ "runId": run, "stepId": "collect" })).await["token"].take();
     let mut evidence = Vec::new();
-    for (name, bytes) in files {
-        let file = json!({ "fileName": name, "contentType": "application/octet-stream", "contentBase64": STANDARD.encode(bytes) });
+    for (name, content_type, bytes) in files {
+        let file = json!({ "fileName": name, "contentType": content_type, "contentBase64": STANDARD.encode(bytes) });
         evidence.push(json!({ "kind": "file", "ref": call("upload", file).await["id"] }));
     }
     call("submit", json!({ "token": token, "output": {}, "summary": "Collected.", "evidence": evidence })).await;
@@ -285,7 +286,7 @@ async fn each_provider_gets_the_earlier_files_that_it_takes() {
         let unseen = if *name == "openrouter" { "photo.jpg, " } else { unseen };
         assert_eq!(
             view["data"]["steps"]["work"]["summary"],
-            format!("The model did not get {unseen}archive.zip.\n\nPaid.")
+            format!("The model did not get {unseen}undeclared.csv, archive.zip.\n\nPaid.")
         );
         assert!(
             *name == "gemini" || request.body["response_format"]["type"] == "json_schema",
@@ -293,8 +294,9 @@ async fn each_provider_gets_the_earlier_files_that_it_takes() {
         );
         assert_eq!(media(&request), provider.media, "{name}");
         assert_eq!(request.text.matches("your server has refused it").count(), 2 - provider.media.len(), "{name}");
-        assert_contains(&request.text, "Café;12");
-        assert_contains(&request.text, "it is no text, image or PDF");
+        assert_contains(&request.text, "Café;12 €");
+        assert_contains(&request.text, "as text, line 2 is not UTF-8; save it as UTF-8");
+        assert_contains(&request.text, "it is no image or PDF, and as text, line 1 has a NUL character");
         assert!(!request.text.contains("data:image/jpeg"), "the bytes decide the type");
     }
     let too_long = error(400, "context_length_exceeded", "Too long.");

@@ -111,8 +111,7 @@ impl Line {
 impl Source<'_> {
     /// Adds the file's lines to `lines`.
     pub(crate) fn read(&self, bytes: Vec<u8>, lines: &mut Vec<Line>) -> anyhow::Result<Statement> {
-        let (text, encoding) = text::decode(&bytes, self.options.encoding)?;
-        drop(bytes);
+        let (text, encoding) = text::read(bytes, self.options.encoding)?;
         let table = if camt::is_xml(&text) {
             camt::read(&text)?.into_table("CAMT.053", self)?
         } else if mt940::is_mt940(&text) {

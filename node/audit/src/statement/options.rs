@@ -1,7 +1,7 @@
 //! How to read a statement whose form is not the usual one. Errors name these options as the command does.
 
-use encoding_rs::Encoding;
 use quorate_model::input::DateOrder;
+use quorate_views::encoding::Encoding;
 
 /// A column is given by its header or by its number. The reader finds out what is not set.
 #[derive(Default)]

@@ -4,6 +4,7 @@ use anyhow::{Context, bail, ensure};
 use quick_xml::Reader;
 use quick_xml::escape::unescape;
 use quick_xml::events::{BytesStart, Event};
+use quorate_views::encoding::Encoding;
 
 const DEPTH_MAX: usize = 64;
 const ADVICE: &str = "get a complete file from the bank";
@@ -14,6 +15,13 @@ pub(super) struct Element {
     text: String,
     /// An attribute is a child, too.
     children: Vec<Element>,
+}
+
+/// The encoding in the XML declaration, if the file starts with one.
+pub(super) fn declared_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
+    let Event::Decl(declaration) = Reader::from_reader(bytes).read_event().ok()? else { return None };
+    // A declaration that can be read as ASCII is not in UTF-16, whatever it says.
+    Encoding::for_label_no_replacement(declaration.encoding()?.ok()?.as_bytes()).map(Encoding::output_encoding)
 }
 
 /// Calls `take` at the end of each element, with the name of its parent. An element that it takes is not added to that parent.

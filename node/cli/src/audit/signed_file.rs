@@ -10,6 +10,7 @@ use clap::Args;
 use quorate_audit::log::{SignedFile, Trust};
 use quorate_audit::record::read_public_keys;
 use quorate_audit::unchecked::Unchecked;
+use quorate_worker::read_text;
 
 #[derive(Args, Default)]
 pub(super) struct TrustArgs {
@@ -29,7 +30,7 @@ impl TrustArgs {
 }
 
 fn read_keys(path: &Path) -> anyhow::Result<BTreeSet<String>> {
-    let text = std::fs::read_to_string(path).with_context(|| format!("cannot read --key {}", path.display()))?;
+    let text = read_text(path).with_context(|| format!("cannot read --key {}", path.display()))?;
     read_public_keys(&text).map_err(|error| anyhow!("--key {}: {error}", path.display()))
 }
 

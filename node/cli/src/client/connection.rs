@@ -8,6 +8,7 @@ use clap::Args;
 use quorate_adapters::http_client::{client, client_trusting, is_unknown_ca};
 use quorate_http::http::bearer::BLIND_PROFILE;
 use quorate_model::input;
+use quorate_worker::read_text;
 use reqwest::{Client as Http, Url, header};
 
 use super::dev_file::{DEFAULT_DATA, OPERATOR};
@@ -230,9 +231,9 @@ pub fn read_authorities(file: &Path) -> anyhow::Result<Vec<u8>> {
 }
 
 pub fn read_token(file: &Path) -> anyhow::Result<String> {
-    let bytes = std::fs::read(file).with_context(|| format!("cannot read --token-file {}", file.display()))?;
-    let token = input::decode(&bytes).map(|text| input::token(&text)).filter(|token| !token.is_empty());
-    token.with_context(|| format!("--token-file {} has no token; save it as text in UTF-8", file.display()))
+    let token = input::token(&read_text(file).with_context(|| format!("cannot read --token-file {}", file.display()))?);
+    ensure!(!token.is_empty(), "--token-file {} has no token", file.display());
+    Ok(token)
 }
 
 /// The URL without a slash at the end. People also copy the URL of MCP.

@@ -12,6 +12,7 @@ use quorate_env::clock::system_time;
 use quorate_model::rehearsal::{Move, MoveKind, PlayedMove, ProposedCall, Rehearsal, Turn};
 use quorate_model::view::instruction::{Values, in_utc};
 use quorate_service::rehearsal::{TIME_LIMIT, rehearse};
+use quorate_views::encoding::decode;
 
 use super::file::ProcessFile;
 use crate::client::fields::ask_for_missing;
@@ -143,8 +144,7 @@ fn read_moves(path: &Path) -> anyhow::Result<Vec<Move>> {
     let mut bytes = Vec::new();
     file.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes).with_context(error)?;
     ensure!(bytes.len() <= FILE_BYTES_MAX, "{}: larger than {FILE_BYTES_MAX} bytes", error());
-    let text = std::str::from_utf8(&bytes).ok().with_context(|| format!("{}: save the file as UTF-8", error()))?;
-    serde_json::from_str(text.trim_start_matches('\u{feff}')).with_context(error)
+    serde_json::from_str(&decode(&bytes, None).with_context(error)?).with_context(error)
 }
 
 fn print_move(played: &PlayedMove) {

@@ -13,6 +13,7 @@ use quorate_proto::inbound::InboundMode;
 use quorate_service::api::webhooks::{BODY_BYTES_MAX, check_signature};
 use quorate_statemachine::shard::run_keys::{key_of, look_alike};
 use quorate_views::{Raw, View};
+use quorate_worker::read_text;
 
 use super::bindings::{FILE_NAME, read_bindings, read_offline};
 use super::file::ProcessFile;
@@ -103,7 +104,7 @@ impl Try {
         body: &[u8],
     ) -> anyhow::Result<Result<(), String>> {
         let Some(path) = &self.secret_file else { return Ok(Ok(())) };
-        let secret = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+        let secret = read_text(path).with_context(|| format!("cannot read {}", path.display()))?;
         Ok(check_signature(webhook, headers, body, &[secret.trim().to_owned()], None))
     }
 }

@@ -79,8 +79,7 @@ impl Calls {
         }
         ensure!(!client.json, "use either --csv or --json");
         let text = client.call(Method::GET, &format!("/calls/csv?{}", list.query(&client, None, None)?), "").await?;
-        // Reading a response as text can drop its byte order mark.
-        print_file(&format!("\u{feff}{}", text.trim_start_matches('\u{feff}')));
+        print_file(&text);
         Ok(())
     }
 }

@@ -12,6 +12,7 @@ use quorate_model::admin::{
 use quorate_model::sentence::quantity;
 use quorate_proto::RunId;
 use quorate_service::operations::{Operations, who};
+use quorate_worker::read_text;
 use reqwest::{Method, Url};
 use serde::Serialize;
 
@@ -262,10 +263,10 @@ fn read_answer(text: &str) -> anyhow::Result<CallAnswer> {
 
 /// Reads the whole file before anything is sent.
 fn read_answers(file: &Path) -> anyhow::Result<Vec<Answer>> {
-    let text = std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
+    let text = read_text(file).with_context(|| format!("cannot read {}", file.display()))?;
     let mut answers = Vec::new();
     let mut seen = BTreeSet::new();
-    for (number, text) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
+    for (number, text) in (1..).zip(text.lines().map(str::trim)) {
         if text.is_empty() || text.starts_with('#') {
             continue;
         }

@@ -5,6 +5,7 @@ use axum::http::{HeaderMap, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use percent_encoding::percent_decode;
+use quorate_views::encoding::{Encoding, WINDOWS_1252, decode};
 use sha2::{Digest, Sha256};
 
 pub fn is_multipart(headers: &HeaderMap) -> bool {
@@ -15,14 +16,14 @@ pub fn is_multipart(headers: &HeaderMap) -> bool {
 /// The name of the file in a part of a form, if it is in `filename*` (RFC 8187) or in Latin-1. The parser of forms reads neither.
 pub fn encoded_file_name(part: &HeaderMap) -> Option<String> {
     let disposition = part.get(header::CONTENT_DISPOSITION)?.as_bytes();
-    // The character set and the language come first.
-    let extended = parameter(disposition, "filename*").and_then(|value| value.splitn(3, |byte| *byte == b'\'').nth(2));
-    let bytes: Vec<u8> = match extended {
-        Some(value) => percent_decode(value).collect(),
-        None => parameter(disposition, "filename").filter(|name| str::from_utf8(name).is_err())?.to_vec(),
+    let name = if let Some(extended) = parameter(disposition, "filename*") {
+        let mut parts = extended.splitn(3, |byte| *byte == b'\'');
+        let (charset, _language, name) = (parts.next()?, parts.next()?, parts.next()?);
+        decode(&percent_decode(name).collect::<Vec<_>>(), Encoding::for_label(charset)).ok()?
+    } else {
+        let name = parameter(disposition, "filename").filter(|name| str::from_utf8(name).is_err())?;
+        decode(name, Some(WINDOWS_1252)).ok()?
     };
-    let name =
-        String::from_utf8(bytes).unwrap_or_else(|error| error.into_bytes().into_iter().map(char::from).collect());
     Some(name.replace(char::is_control, "\u{fffd}"))
 }
 

@@ -38,9 +38,10 @@ use std::collections::BTreeMap;
 use agentprocess::json::{Object, Value};
 use agentprocess::{Issue, Process, yaml_file};
 use quorate_proto::bindings::Bindings;
+use quorate_views::encoding::decode;
 
 pub use self::actions::limit_sentences::usage as limit_usage;
-use crate::input::{decode, is_invisible};
+use crate::input::is_invisible;
 pub use actions::holds_calls;
 pub use actions::thresholds::{Threshold, set_threshold, thresholds};
 pub use condition::typed_value;
@@ -109,8 +110,7 @@ pub fn text_of(file: &[u8]) -> Result<String, Issue> {
     if file.len() > FILE_BYTES_MAX {
         return Err(file_issue(None, format!("larger than {FILE_BYTES_MAX} bytes; shorten it")));
     }
-    let text = decode(file).filter(|text| !text.contains('\0'));
-    let text = text.ok_or_else(|| file_issue(None, "not UTF-8; save the file as UTF-8".to_owned()))?;
+    let text = decode(file, None).map_err(|error| file_issue(None, error.to_string()))?;
     Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }
 

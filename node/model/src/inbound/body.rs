@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use agentprocess::json::{self, Object, ParseError, Value};
 use agentprocess::truncate_for_issue;
 use quorate_proto::Refusal;
+use quorate_views::encoding::decode;
 
 use super::{Headers, invalid};
 
@@ -16,19 +17,21 @@ pub fn form_fields(text: &[u8]) -> impl Iterator<Item = (String, String)> {
 }
 
 pub(super) fn parse(headers: &Headers, body: &[u8]) -> Result<Value, Refusal> {
-    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     let header = |name: &str| headers.get(name).map_or_default(|value| value.to_ascii_lowercase());
+    let unreadable = |refusal| match header("content-encoding").as_str() {
+        "" | "identity" => refusal,
+        _ => invalid("The body is compressed. Send it without Content-Encoding.".to_owned()),
+    };
+    let text = decode(body, None).map_err(|error| unreadable(invalid(format!("The body is no text: {error}."))))?;
+    let body = text.as_bytes();
     let error = match parse_json(body) {
         Ok(value) => return Ok(value),
         Err(error) => error,
     };
-    if !["", "identity"].contains(&header("content-encoding").as_str()) {
-        return Err(invalid("The body is compressed. Send it without Content-Encoding.".to_owned()));
-    }
     // curl states this type for JSON, too.
     let is_form = header("content-type").starts_with("application/x-www-form-urlencoded");
     if !is_form || matches!(body.trim_ascii_start(), [b'{' | b'[', ..]) {
-        return Err(no_json("The body", &error));
+        return Err(unreadable(no_json("The body", &error)));
     }
     let mut values: BTreeMap<String, Vec<Value>> = BTreeMap::new();
     for (number, (name, value)) in form_fields(body).enumerate() {

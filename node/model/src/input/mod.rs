@@ -25,7 +25,7 @@ pub use column::{DateOrder, date_in_order, number_with_mark, plain_cell};
 pub use declared::{Column, FieldSpec};
 pub use list::{elements, pasted_rows, read_list};
 pub use object::object;
-pub use saved::{decode, token};
+pub use saved::token;
 pub(crate) use time::with_own_zone;
 
 /// Why a text has no value yet.

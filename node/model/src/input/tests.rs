@@ -267,9 +267,8 @@ fn pasted_lists_and_tables_are_split() {
 fn a_token_file_with_a_byte_order_mark_works() {
     let utf16: Vec<u8> = "\u{feff}a.b-c\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
     for file in ["\u{feff}a.b-c\r\n".as_bytes(), &utf16[..], b"Authorization: Bearer a.b-c", b"\"a.b\n-c\"\n"] {
-        assert_eq!(token(&decode(file).unwrap()), "a.b-c");
+        assert_eq!(token(&quorate_views::encoding::decode(file, None).unwrap()), "a.b-c");
     }
-    assert_eq!(decode(b"caf\xe9"), None);
 }
 
 /// The mark between groups, the size of all groups but the last, the decimal mark, and the digit zero.

@@ -65,6 +65,16 @@ fn both_formats_are_read_in_their_variants() {
 }
 
 #[test]
+fn xml_is_read_in_the_encoding_that_it_declares() {
+    let declaring = |name: &str| CAMT.replace("UTF-8", name).replace("M&#252;ller", "Müller");
+    let in_windows = |text: String| encoding_rs::WINDOWS_1252.encode(&text).0.into_owned();
+    let found = |file: &[u8]| findings(&log(), file, &WITHOUT_FEES);
+    assert_eq!(found(&in_windows(declaring("windows-1252"))), ["not_compared 10 -"]);
+    assert_eq!(found(declaring("UTF-16").as_bytes()), ["not_compared 10 -"]);
+    assert_refused(&log(), &in_windows(declaring("UTF-8")), &[], "is not UTF-8");
+}
+
+#[test]
 fn a_batch_whose_parts_do_not_add_up_is_one_line() {
     let file = CAMT.replace("1298.00", "2298.00").replace("1198.5", "2198.5");
     assert_eq!(

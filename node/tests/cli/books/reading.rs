@@ -16,6 +16,24 @@ fn assert_agrees(statement: &str, options: &[&str]) {
 }
 
 #[test]
+fn the_encoding_is_marked_or_named_and_never_guessed() {
+    let text = "Date;Amount;Payee;Text\r\n03.03.27;-1.250,00 €;Jonas Müller;INV-0042\r\n";
+    let utf16 = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
+    let windows = encoding_rs::WINDOWS_1252.encode(text).0;
+    for (file, options) in [
+        (&*windows, &["--encoding=windows-1252"][..]),
+        (&utf16(text), &["--encoding=utf-16le"]),
+        (&utf16(&format!("\u{feff}{text}")), &[]),
+        (format!("\u{feff}{text}").as_bytes(), &["--encoding=windows-1252"]),
+    ] {
+        assert_eq!(report(&[log().as_bytes(), file], options)["differences"], 0, "{options:?}");
+    }
+    let repair = "save it as UTF-8, or name its encoding with --encoding";
+    assert_refused(&log(), &windows, &[], &format!("line 2 is not UTF-8; {repair}"));
+    assert_refused(&log(), &utf16(text), &[], &format!("UTF-16 without a byte order mark; {repair}"));
+}
+
+#[test]
 fn amounts_dates_and_names_have_many_spellings() {
     for row in [
         "03.03.27;-1.250,00 €;JONAS MUELLER;EREF+INV-0042SVWZ+Reise",

@@ -22,6 +22,7 @@ struct Spelling {
     row: fn(&Booking) -> String,
     foot: &'static str,
     encode: fn(&str) -> Vec<u8>,
+    options: &'static [&'static str],
 }
 
 const SPELLINGS: [Spelling; 6] = [
@@ -30,6 +31,7 @@ const SPELLINGS: [Spelling; 6] = [
         row: |it| format!("{},{},{},{},{}\n", it.date, it.payee, it.reference, signed_amount(it, "", '.'), it.currency),
         foot: "",
         encode: |text| text.into(),
+        options: &[],
     },
     Spelling {
         head: "Umsatzanzeige;Geschäftskonto\r\n\r\nKontostand;12.345,67;EUR\r\n\"\"\r\n\
@@ -41,6 +43,7 @@ const SPELLINGS: [Spelling; 6] = [
         },
         foot: "\r\nSumme;;;;-31.000,00;EUR\r\nAlle Angaben ohne Gewähr\r\n",
         encode: |text| encoding_rs::WINDOWS_1252.encode(text).0.into(),
+        options: &["--encoding=windows-1252"],
     },
     Spelling {
         head: "\u{feff}Date\tBeneficiary\tDetails\tPaid out\tPaid in\tCurrency\tBalance\r\n",
@@ -57,6 +60,7 @@ const SPELLINGS: [Spelling; 6] = [
         },
         foot: "\t\tTotal\t31,000.00\t12,500.00\t\t\r\n",
         encode: |text| text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        options: &[],
     },
     Spelling {
         head: "\u{feff}\"Posting Date\",\"Name\",\"Memo\",\"Amount\"\r\n",
@@ -67,6 +71,7 @@ const SPELLINGS: [Spelling; 6] = [
         },
         foot: ",,,\r\n",
         encode: |text| text.into(),
+        options: &[],
     },
     Spelling {
         head: "sep=;\nDate d'opération;Bénéficiaire;Libellé;Débit;Crédit;Devise\n",
@@ -78,6 +83,7 @@ const SPELLINGS: [Spelling; 6] = [
         },
         foot: "Solde;;;;1\u{a0}000,00;EUR",
         encode: |text| text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        options: &["--encoding=utf-16be"],
     },
     Spelling {
         head: "Datum;Naam;Mededelingen;Af Bij;Bedrag;Munt\r",
@@ -87,6 +93,7 @@ const SPELLINGS: [Spelling; 6] = [
         },
         foot: "",
         encode: |text| text.into(),
+        options: &[],
     },
 ];
 
@@ -182,10 +189,10 @@ pub fn check_books(data: &str) {
     assert!(status == 1 && out.contains("Contradictions: 2\n") && out.contains("differs in arguments"), "{out}");
 
     let planted = plant(&mut bookings);
-    for Spelling { head, row, foot, encode } in SPELLINGS {
+    for Spelling { head, row, foot, encode, options } in SPELLINGS {
         let file = encode(&format!("{head}{}{foot}", bookings.iter().map(row).collect::<String>()));
         let without_line = |found: &String| found.split(' ').step_by(2).collect::<Vec<_>>().join(" ");
-        let mut found: Vec<_> = findings(&log, &file, &[]).iter().map(without_line).collect();
+        let mut found: Vec<_> = findings(&log, &file, options).iter().map(without_line).collect();
         found.sort();
         assert_eq!(found, planted, "{head}");
     }

@@ -6,8 +6,8 @@ use axum::extract::{Path, State};
 use axum::response::Response;
 use futures_util::StreamExt as _;
 use quorate_http::http::files::{preview_type, show};
-use quorate_model::input::decode;
 use quorate_service::api::{FileBody, FileError, FileInfos};
+use quorate_views::encoding::decode;
 
 use super::send::Bodies;
 use crate::Web;
@@ -55,16 +55,10 @@ pub(super) async fn texts(web: &Web, run: &Run, files: &[String], infos: &FileIn
         // The page has a link to the file in any case.
         let Ok(mut body) = web.api.file(file, query).await else { continue };
         if let Some(Ok(bytes)) = body.parts.next().await {
-            texts.extend(readable(&bytes).map(|text| (file.clone(), text)));
+            texts.extend(decode(&bytes, None).ok().map(|text| (file.clone(), text)));
         }
     }
     texts
-}
-
-/// Decodes UTF-8, or UTF-16 with a byte order mark. Other encodings give `None`: they could only be guessed, and evidence must not
-/// show other characters than it has.
-fn readable(bytes: &[u8]) -> Option<String> {
-    decode(bytes).filter(|text| !text.contains('\0'))
 }
 
 /// Judges a text by its first part. For browsers, a byte order mark overrides the `charset` of the response.
@@ -77,7 +71,7 @@ async fn download_unless_readable(mut file: FileBody) -> FileBody {
     if let Some(Ok(bytes)) = &first {
         // A part can end within a character.
         let cut_max = if (bytes.len() as u64) < file.length { 3 } else { 0 };
-        if !(0..=cut_max).any(|cut| readable(&bytes[..bytes.len().saturating_sub(cut)]).is_some()) {
+        if !(0..=cut_max).any(|cut| decode(&bytes[..bytes.len().saturating_sub(cut)], None).is_ok()) {
             "application/octet-stream".clone_into(&mut file.content_type);
         }
     }

@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use anyhow::{Context, bail, ensure};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use encoding_rs::Encoding;
 use jiff::civil::Date;
 use quorate_audit::reconcile::{BOOKING_DAYS, CallOptions, MatchOptions};
 use quorate_audit::statement::{Currency, Sign, StatementOptions};
 use quorate_model::input::DateOrder;
+use quorate_views::encoding::Encoding;
 
 /// Which calls are payments, and what their arguments mean.
 #[derive(Args)]
@@ -73,7 +73,7 @@ pub(super) struct StatementArgs {
     /// The character between cells, or `tab` (default: comma, semicolon, tab or |)
     #[arg(long, value_name = "CHARACTER", value_parser = delimiter)]
     delimiter: Option<u8>,
-    /// Such as windows-1250 or shift_jis (default: UTF-8, UTF-16 or windows-1252)
+    /// Such as windows-1252 or shift_jis (default: that of a byte order mark or an XML declaration, or else UTF-8)
     #[arg(long, value_name = "NAME", value_parser = encoding)]
     encoding: Option<&'static Encoding>,
 }

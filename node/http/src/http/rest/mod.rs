@@ -20,6 +20,7 @@ use quorate_model::view::RunView;
 use quorate_proto::{Caller, Code, Refusal};
 use quorate_service::api::envelope::{self, Envelope, invalid, retry};
 use quorate_service::api::{Api, DEPTH_MAX, EventByKey, ToolId};
+use quorate_views::encoding::decode;
 use serde::de::IgnoredAny;
 
 use super::upload::{Upload, is_multipart};
@@ -73,8 +74,8 @@ async fn start_run(mut client: Client, body: Body) -> Result<Response, Failure> 
 async fn work(tool: ToolId, mut client: Client, body: Body) -> Result<Response, Failure> {
     client.query(&[])?;
     let request = Value::from(client.request_id()?);
-    let body = client.read(body, tool).await?;
-    let fields = object_text("body", &body)?.trim_start()[1..].trim_start();
+    let body = object_text("body", &client.read(body, tool).await?)?;
+    let fields = body.trim_start()[1..].trim_start();
     let arguments = format!(r#"{{"requestId":{request}{}{fields}"#, if fields.starts_with('}') { "" } else { "," });
     drop(body);
     client.answer(StatusCode::OK, tool, arguments).await
@@ -198,13 +199,12 @@ fn with_object(arguments: &Object, name: &str, sent: &[u8]) -> Result<String, Re
 }
 
 /// Checks that the text is exactly one JSON object, so that it cannot add other arguments. An empty text is an empty object.
-fn object_text<'a>(name: &str, sent: &'a [u8]) -> Result<&'a str, Refusal> {
+fn object_text(name: &str, sent: &[u8]) -> Result<String, Refusal> {
     let issue = |why: &str| invalid(vec![format!(r#"{name}: {why}; send a JSON object, such as {{"amount": 12}}"#)]);
-    // Windows tools write a byte order mark.
-    let text = str::from_utf8(sent).map_err(|_| issue("not UTF-8"))?.trim_start_matches('\u{feff}');
+    let text = decode(sent, None).map_err(|error| invalid(vec![format!("{name}: {error}")]))?;
     if text.trim().is_empty() {
-        return Ok("{}");
+        return Ok("{}".to_owned());
     }
-    serde_json::from_str::<IgnoredAny>(text).map_err(|error| issue(&error.to_string()))?;
+    serde_json::from_str::<IgnoredAny>(&text).map_err(|error| issue(&error.to_string()))?;
     if text.trim_start().starts_with('{') { Ok(text) } else { Err(issue("expected object")) }
 }

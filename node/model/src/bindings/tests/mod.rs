@@ -186,7 +186,7 @@ fn a_damaged_or_large_file_is_refused() {
     let many = format!("access: {{ owners: [{}] }}", ["a@b"; 101].join(","));
     for (file, expected) in [
         (b"# nothing\n".to_vec(), "is empty"),
-        (b"escalations: B\xfcro".to_vec(), "save the file as UTF-8"),
+        (b"escalations: B\xfcro".to_vec(), "line 1 is not UTF-8; save it as UTF-8"),
         (EXAMPLE.replace("  ", "\u{a0}\u{a0}").into(), "no-break space"),
         (format!("{EXAMPLE}access: {{}}").into(), "access"),
         (format!("```yaml\n{EXAMPLE}```").into(), "line 1: file: is Markdown"),
