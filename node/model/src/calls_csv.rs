@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use agentprocess::json::{Object, Value};
 
 use crate::admin::{CallPage, ListedCall};
-use crate::figures::{csv_cell, csv_value};
+use crate::spreadsheet::{BYTE_ORDER_MARK, csv_cell, csv_rows, csv_value};
 
 const FIRST_COLUMNS: [&str; 19] = [
     "time_utc",
@@ -36,15 +36,12 @@ pub fn csv(calls: &CallPage) -> String {
     let arguments: Vec<_> = calls.items.iter().map(ListedCall::argument_values).collect();
     let names = frequent_names(&arguments);
     let more_columns = names.iter().map(|name| csv_cell(&format!("arguments.{name}")));
-    let header: Vec<_> = FIRST_COLUMNS.into_iter().map(str::to_owned).chain(more_columns).collect();
-    // Without a byte order mark, Excel does not read the file as UTF-8.
-    let mut text = format!("\u{feff}{}\r\n", header.join(","));
-    for (call, values) in calls.items.iter().zip(&arguments) {
+    let header = FIRST_COLUMNS.into_iter().map(str::to_owned).chain(more_columns);
+    let rows = calls.items.iter().zip(&arguments).map(|(call, values)| {
         let more = names.iter().map(|name| csv_value(name, values.get(name).unwrap_or(&Value::Null)));
-        text.push_str(&first_cells(calls, call).into_iter().chain(more).collect::<Vec<_>>().join(","));
-        text.push_str("\r\n");
-    }
-    text
+        first_cells(calls, call).into_iter().chain(more)
+    });
+    [BYTE_ORDER_MARK, &csv_rows([header]), &csv_rows(rows)].concat()
 }
 
 /// Returns the most frequent argument names, in alphabetical order.
@@ -106,12 +103,9 @@ mod tests {
     fn amounts_are_numbers_and_no_text_is_a_formula() {
         let text = file(&[r#"{"amount":-48.50,"card":1234567890123456,"to":"=cmd"}"#.to_owned()]);
         let [header, line] = text.lines().collect::<Vec<_>>()[..] else { panic!("{text}") };
-        assert!(header.ends_with(r#"hashed,"arguments.amount","arguments.card","arguments.to""#), "{header}");
-        assert!(
-            line.starts_with(r#"2027-03-01 09:30:00,"'@a/b",done,"p",r_1,live,"pay",,,,"'=1","Mira",,false,"#),
-            "{line}"
-        );
-        assert!(line.ends_with(r#",-48.50,"'1234567890123456","'=cmd""#), "{line}");
+        assert!(header.ends_with("hashed,arguments.amount,arguments.card,arguments.to"), "{header}");
+        assert!(line.starts_with("2027-03-01 09:30:00,'@a/b,done,p,r_1,live,pay,,,,'=1,Mira,,false,"), "{line}");
+        assert!(line.ends_with(",-48.50,'1234567890123456,'=cmd"), "{line}");
     }
 
     #[test]
@@ -120,6 +114,6 @@ mod tests {
         let text = file(&calls);
         let header = text.lines().next().unwrap();
         assert_eq!(header.split(',').count(), FIRST_COLUMNS.len() + ARGUMENT_COLUMNS_MAX);
-        assert!(header.ends_with(r#""arguments.total""#));
+        assert!(header.ends_with(",arguments.total"));
     }
 }

@@ -13,5 +13,6 @@ pub mod schedule;
 pub mod sentence;
 pub mod settings;
 pub mod shell;
+pub mod spreadsheet;
 pub mod story;
 pub mod view;

@@ -9,7 +9,7 @@ use quorate_cli::client::query::with_query;
 use quorate_cli::output::terminal::{line, table};
 use quorate_http::auth::explain::{Explanation, Identity};
 use quorate_model::admin::{AccessReview, EndSessionsRequest, EndedSessions, Rights};
-use quorate_model::figures::csv_cell;
+use quorate_model::spreadsheet::{csv_cell, csv_rows};
 use quorate_service::operations::{Operations, who};
 use reqwest::Method;
 
@@ -117,8 +117,8 @@ impl Review {
         client.print(&client.get(&with_query("/rights/review", &given)).await?, |review: &AccessReview| {
             let rows = review.items.iter().map(|it| [&it.who, &it.process, &it.action, &it.reason].map(String::clone));
             if self.csv {
-                print!("who,process,action,reason\r\n");
-                rows.for_each(|row| print!("{}\r\n", row.map(|text| csv_cell(&text)).join(",")));
+                print!("{}", csv_rows([["who", "process", "action", "reason"]]));
+                print!("{}", csv_rows(rows.map(|row| row.map(|text| csv_cell(&text)))));
             } else {
                 println!("{}", table(["WHO", "PROCESS", "MAY", "REASON"], &rows.collect::<Vec<_>>()));
             }

@@ -219,7 +219,7 @@ async fn the_story_tells_what_became_of_each_action_in_few_lines() {
         page.contains(run) && page.contains("A tool call was refused") && page.contains("runs.csv?refusedCall=true")
     );
     let csv = ops.page("/runs.csv?refusedCall=true").await;
-    assert!(csv.contains("refused_call") && csv.contains("\"yes\""), "{csv}");
+    assert!(csv.contains("refused_call") && csv.contains(",yes"), "{csv}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -202,7 +202,7 @@ async fn the_example_refuses_a_large_difference_without_the_budget_owner() {
     dev.says(
         "ops",
         &format!("auth review --run {run} --csv"),
-        r#"who,process,action,reason "everybody","invoice-payment","read","#,
+        "who,process,action,reason everybody,invoice-payment,read,",
     );
 
     let example = std::fs::read_to_string("../examples/invoice-payment/PROCESS.md").unwrap();

@@ -64,7 +64,7 @@ async fn an_operator_settles_one_call_and_then_several() {
     says("calls list --approver fin@example.com", "no call matches");
     says("calls list --outcome paid", "outcome: must be one of");
     says("calls list --since March", "since: must be a date");
-    says("calls list --csv", r#""bank/pay",done,"payout""#);
+    says("calls list --csv", ",bank/pay,done,payout,");
     says("audit log", r#""what":"calls_exported""#);
 
     let several = |lines: &str, option: &str, expected: &str| {

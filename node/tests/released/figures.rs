@@ -263,7 +263,7 @@ async fn of_new_runs_with_an_advisory_check() {
         output
     };
     let csv = command(&["--csv"]);
-    assert!(csv.contains(",true,,outcome,\"'=paid\",9\r\n"), "{csv}");
+    assert!(csv.contains(",true,,outcome,'=paid,9\r\n"), "{csv}");
     assert_eq!(operator.get("/processes/claims/figures/csv").await, csv);
     let shown: Value = serde_json::from_str(&command(&["--json"])).unwrap();
     assert_eq!(shown, operator.get("/processes/claims/figures").await);

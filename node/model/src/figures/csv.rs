@@ -1,19 +1,15 @@
 //! The figures as CSV (RFC 4180), one value in each line.
 
-use std::fmt::{Display, Write as _};
-
-use agentprocess::json::Value;
+use std::fmt::Display;
 
 use crate::admin::{Passes, Percentiles, ProcessFigures, RunCounts};
-use crate::sentence::is_label;
+use crate::spreadsheet::{BYTE_ORDER_MARK, csv_cell, csv_rows};
 
-const HEADER: &str = "process,version,from,to,complete,step,figure,detail,value\r\n";
-/// Maximum number of digits in a number. Spreadsheets round longer ones.
-const DIGITS_MAX: usize = 15;
-const MONTHS: [&str; 12] = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
+const HEADER: [&str; 9] = ["process", "version", "from", "to", "complete", "step", "figure", "detail", "value"];
 
 pub fn csv(figures: &ProcessFigures) -> String {
-    let mut lines = Lines { figures, period: (&figures.from, &figures.to), step: "", text: HEADER.to_owned() };
+    let mut lines =
+        Lines { figures, period: (&figures.from, &figures.to), step: "", rows: vec![HEADER.map(str::to_owned)] };
     lines.runs("", &figures.runs);
     lines.percentiles("duration", figures.duration);
     lines.add("refused_call", "", Some(figures.runs_with_refused_call).filter(|runs| *runs > 0));
@@ -76,24 +72,24 @@ pub fn csv(figures: &ProcessFigures) -> String {
         lines.runs("day_", runs);
         lines.percentiles("day_duration", figures.day_durations.get(day).copied());
     }
-    // Without a byte order mark, Excel does not read the file as UTF-8.
-    if lines.text.is_ascii() { lines.text } else { format!("\u{feff}{}", lines.text) }
+    let text = csv_rows(lines.rows);
+    if text.is_ascii() { text } else { [BYTE_ORDER_MARK, &text].concat() }
 }
 
 struct Lines<'a> {
     figures: &'a ProcessFigures,
     period: (&'a str, &'a str),
     step: &'a str,
-    text: String,
+    rows: Vec<[String; HEADER.len()]>,
 }
 
 impl Lines<'_> {
     fn add(&mut self, figure: &str, detail: &str, value: Option<impl Display>) {
         let Some(value) = value else { return };
-        let (process, step, detail) = (cell(&self.figures.process), cell(self.step), cell(detail));
-        let (version, complete, (from, to)) = (self.figures.version_range(), self.figures.complete, self.period);
-        // Writing to a String cannot fail.
-        let _ = write!(self.text, "{process},{version},{from},{to},{complete},{step},{figure},{detail},{value}\r\n");
+        let [process, step, detail] = [&self.figures.process, self.step, detail].map(csv_cell);
+        let [from, to, figure] = [self.period.0, self.period.1, figure].map(str::to_owned);
+        let (version, complete) = (self.figures.version_range(), self.figures.complete.to_string());
+        self.rows.push([process, version, from, to, complete, step, figure, detail, value.to_string()]);
     }
 
     fn runs(&mut self, prefix: &str, runs: &RunCounts) {
@@ -118,38 +114,4 @@ impl Lines<'_> {
         self.add("rejected_share_high", detail, Some(passes.high));
         self.add("too_few_cases", detail, Some(passes.too_few_cases));
     }
-}
-
-/// The value of a field as a cell. A number stays one, unless it is too long, or the name says that it is an id.
-pub fn value(name: &str, value: &Value) -> String {
-    match value {
-        Value::Null => String::new(),
-        Value::Bool(truth) => truth.to_string(),
-        Value::Number(number)
-            if !is_label(name) && number.as_str().bytes().filter(u8::is_ascii_digit).count() <= DIGITS_MAX =>
-        {
-            number.as_str().to_owned()
-        }
-        Value::String(text) => cell(text),
-        Value::Number(_) | Value::Array(_) | Value::Object(_) => cell(&value.to_string()),
-    }
-}
-
-/// A text as a cell of a CSV file. It gets an apostrophe in front if a spreadsheet could read it as a formula, a number, a date or a truth value.
-pub fn cell(text: &str) -> String {
-    if text.is_empty() {
-        return String::new();
-    }
-    // A spreadsheet that splits at semicolons, tabs or lines would start a cell after them, in spite of the quotes.
-    let mut safe = String::new();
-    for part in text.split_inclusive([';', '\t', '\r', '\n']) {
-        let lower = part.trim().to_lowercase();
-        let is_date = MONTHS.iter().any(|month| lower.starts_with(month)) && lower.contains(char::is_numeric);
-        let is_word = lower.is_empty() || lower.starts_with(char::is_alphabetic);
-        if !is_word || is_date || matches!(lower.as_str(), "true" | "false") {
-            safe.push('\'');
-        }
-        safe.push_str(part);
-    }
-    format!("\"{}\"", safe.replace('"', "\"\""))
 }

@@ -17,7 +17,7 @@ use quorate_proto::{Code, Refusal};
 
 use crate::admin::FiguresQuery;
 
-pub use csv::{cell as csv_cell, csv, value as csv_value};
+pub use csv::csv;
 pub(crate) use report::has_advisory_check;
 pub use report::report;
 pub use selection::Selection;

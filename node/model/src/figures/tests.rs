@@ -2,19 +2,18 @@
 
 use agentprocess::time::Timestamp;
 
-use super::csv::cell;
 use super::report::passes;
 use super::tables::time;
 use crate::admin::FiguresQuery;
+use crate::spreadsheet::{csv_cell, csv_rows};
 
 #[test]
 fn a_text_stays_text_in_a_spreadsheet() {
     for text in ["=1+1", "+1", "-1", "@SUM(A1)", " =1", "＝1", "007", "1e5", "2026-01", "mar-1", "TRUE"] {
-        assert_eq!(cell(text), format!("\"'{text}\""));
+        assert_eq!(csv_cell(text), format!("'{text}"));
     }
-    assert_eq!([cell("paid"), cell("s1"), cell("market"), cell("")], ["\"paid\"", "\"s1\"", "\"market\"", ""]);
-    assert_eq!(cell("a \"b\", c;=1\n=2"), "\"a \"\"b\"\", c;'=1\n'=2\"");
-    assert_eq!(cell("\t=1"), "\"\t'=1\"");
+    let row = ["paid", "s1", "market", "", "a \"b\", c;=1\n=2", "\t=1"].map(csv_cell);
+    assert_eq!(csv_rows([row]), "paid,s1,market,,\"a \"\"b\"\", c;'=1\n'=2\",\t'=1\r\n");
 }
 
 #[test]

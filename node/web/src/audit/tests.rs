@@ -109,7 +109,7 @@ async fn the_list_of_calls_and_the_log_show_a_call_as_text() {
     assert!(browser.show("/calls?outcome=done").await.contains("No call matches."));
     assert!(browser.open(OtherOperator, "/calls").await.1.contains("No call matches."));
     assert!(browser.open(Operator, "/calls?from=March").await.0.is_client_error());
-    assert!(browser.show("/calls.csv").await.ends_with(&format!(",48,\"'{SCRIPT}\"\r\n")));
+    assert!(browser.show("/calls.csv").await.ends_with(&format!(",48,'{SCRIPT}\r\n")));
     let log = browser.show("/audit").await;
     assert!(log.contains("bank/pay, call 1, without an approval") && log.contains("exported tool calls"), "{log}");
 }

@@ -16,7 +16,7 @@ use axum::routing::get;
 use futures_util::future::try_join_all;
 use jiff::ZonedDateTime;
 use quorate_model::admin::{FoundRun, RunQuery};
-use quorate_model::figures::{csv_cell, csv_value};
+use quorate_model::spreadsheet::{BYTE_ORDER_MARK, csv_cell, csv_rows, csv_value};
 use quorate_model::view::Change;
 use quorate_model::view::RunView;
 use quorate_model::view::shown::as_declared;
@@ -197,27 +197,28 @@ fn field_cells(prefix: &str, values: &Object, declared: Option<&Fields>) -> Vec<
 struct CsvTable {
     /// The columns after the fixed ones, in the order of their first appearance.
     columns: Vec<String>,
-    /// Each line, with the number of `columns` at its time.
-    lines: Vec<(String, usize)>,
+    /// The cells of each line, by their position in it.
+    lines: Vec<BTreeMap<usize, String>>,
     bytes: usize,
 }
 
 impl CsvTable {
     fn add(&mut self, first: &[String], cells: Vec<(String, String)>) -> Result<(), PageError> {
-        for (column, _) in &cells {
-            if !self.columns.contains(column) {
-                self.columns.push(column.clone());
+        let mut line: BTreeMap<_, _> = first.iter().cloned().enumerate().collect();
+        for (column, cell) in cells {
+            let position = self.columns.iter().position(|known| *known == column).unwrap_or_else(|| {
                 self.bytes += column.len();
-            }
+                self.columns.push(column);
+                self.columns.len() - 1
+            });
             if self.columns.len() > COLUMNS_MAX {
                 return Err(too_large(&format!("have more than {COLUMNS_MAX} fields")));
             }
+            line.insert(first.len() + position, cell);
         }
-        let cells: BTreeMap<_, _> = cells.into_iter().collect();
-        let data = self.columns.iter().map(|column| cells.get(column).map_or("", String::as_str));
-        let line = first.iter().map(String::as_str).chain(data).collect::<Vec<_>>().join(",");
-        self.bytes += line.len();
-        self.lines.push((line, self.columns.len()));
+        let commas = (first.len() + self.columns.len()).saturating_sub(1);
+        self.bytes += commas + line.values().map(String::len).sum::<usize>();
+        self.lines.push(line);
         if self.lines.len() > RUNS_MAX {
             return Err(too_large(&format!("have more than {RUNS_MAX} runs")));
         }
@@ -229,14 +230,9 @@ impl CsvTable {
 
     fn text(self) -> String {
         let header = FIRST_COLUMNS.into_iter().map(str::to_owned).chain(self.columns.iter().map(|name| csv_cell(name)));
-        // Without a byte order mark, Excel does not read the file as UTF-8.
-        let mut text = format!("\u{feff}{}\r\n", header.collect::<Vec<_>>().join(","));
-        for (line, columns) in self.lines {
-            text.push_str(&line);
-            text.push_str(&",".repeat(self.columns.len() - columns));
-            text.push_str("\r\n");
-        }
-        text
+        let positions = 0..FIRST_COLUMNS.len() + self.columns.len();
+        let rows = self.lines.iter().map(|line| positions.clone().map(|at| line.get(&at).map_or("", String::as_str)));
+        [BYTE_ORDER_MARK, &csv_rows([header]), &csv_rows(rows)].concat()
     }
 }
 

@@ -106,7 +106,7 @@ fn versions_add_up_by_step_id() {
     let steps: Vec<_> = all.steps.iter().map(|step| (step.id.as_str(), step.now, step.reached)).collect();
     assert_eq!(steps, [("pay", 1, 1), ("approve", 1, 2), ("review", 1, 2)]);
     assert_eq!((all.runs.started, all.checks[0].cases), (2, 1));
-    assert!(csv(&all).contains("\"p\",1 to 2,"));
+    assert!(csv(&all).contains("\np,1 to 2,"));
     assert_eq!(runs_of(&server, "reached:approve"), [new.as_str(), old.as_str()]);
     assert_eq!(runs_of(&server, "reached:pay"), [new.as_str()]);
     for figure in ["now:review", "rejected:approve", "disagreed:review"] {

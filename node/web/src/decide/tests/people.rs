@@ -219,7 +219,7 @@ fn a_requester_withdraws_her_run_and_starts_again() {
     assert_has(&site.page(&mira, "/runs?outcome=rejected"), &["“Beleg fehlt”"]);
     assert_has(
         &site.page(&mira, "/runs.csv?outcome=rejected"),
-        &[r#""steps.freigabe.by","steps.freigabe.at","steps.freigabe.note","reason""#, r#""rejected","fin",20"#],
+        &[",steps.freigabe.by,steps.freigabe.at,steps.freigabe.note,reason", ",rejected,fin,20"],
     );
 
     let cancel = |who: &str, run: &str| {
@@ -296,7 +296,7 @@ fn a_payment_that_was_possibly_done_twice_is_flagged() {
     }
     assert_eq!(site.page(&fin, "/runs?state=ended").matches("Possibly done twice: 支払い").count(), 1);
     assert_has(&site.page(&fin, &format!("/runs/{twice}")), &["Possibly done twice: 支払い"]);
-    assert_has(&site.page(&fin, "/runs.csv?state=ended"), &["possibly_done_twice", ",\"zahlung\""]);
+    assert_has(&site.page(&fin, "/runs.csv?state=ended"), &["possibly_done_twice", ",zahlung"]);
     let notices = site.notices();
     let told: Vec<_> = notices
         .iter()

@@ -20,7 +20,7 @@ async fn each_figure_leads_to_its_runs() {
     let org = browser.server.authenticator.get().authenticate(browser.server.token(Person)).await.unwrap().org;
     assert_eq!(browser.server.call_tool(&org, "start_run", start).await["ok"], true);
 
-    assert!(browser.show(Person, &format!("{PAGE}.csv")).await.contains(",true,\"check_vendor\",now,,1\r\n"));
+    assert!(browser.show(Person, &format!("{PAGE}.csv")).await.contains(",true,check_vendor,now,,1\r\n"));
     let changed = SUPPLIER.replace("due: 2d", "due: 3d");
     browser.server.import_and_publish(&changed, json!({ "finance-approver": "g_finance" })).await;
     assert!(browser.show(Person, &format!("{PAGE}?version=2")).await.contains("No run started in this period."));

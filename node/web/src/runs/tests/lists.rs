@@ -142,8 +142,8 @@ async fn the_list_has_totals_numbers_requesters_and_names_of_groups() {
 async fn the_export_has_inputs_outputs_and_outcomes_of_all_pages() {
     let (browser, run) = Browser::with_order().await;
     let file = browser.show(Person, "/runs.csv?process=Supplier+onboarding").await;
-    assert_in_order(&file, &["\u{feff}run,name,", "\"inputs.amount\"", "\"steps.check_vendor.output.payable\"\r\n"]);
-    assert_in_order(&file, &[&format!("{run},\"Order A17\",\"supplier-onboarding\",1,live,ended,\"paid\",")]);
+    assert_in_order(&file, &["\u{feff}run,name,", ",inputs.amount,", ",steps.check_vendor.output.payable\r\n"]);
+    assert_in_order(&file, &[&format!("{run},Order A17,supplier-onboarding,1,live,ended,paid,")]);
     for cell in [",48000,", ",2027-01-06,", ",\"'[1,2]\",", ",-605.72\r\n"] {
         assert!(file.contains(cell), "no {cell} in {file}");
     }
@@ -161,7 +161,7 @@ async fn exported_text_stays_text_in_a_spreadsheet() {
     let plain = ["=1+1", "+49 30 1234", "-2", "@A1", " =1", "007", "12E3", "1/2", "2027-01-06", "TRUE", "Mar 3"];
     let mut cases: Vec<_> = plain.iter().map(|text| (*text, format!("'{text}"))).collect();
     cases.extend(
-        [("a;=1", "a;'=1"), ("a\n=1", "a\n'=1"), ("Müller \"M\", Ltd", "Müller \"\"M\"\", Ltd")]
+        [("a;=1", "a;'=1"), ("a\n=1", "\"a\n'=1\""), ("Müller \"M\", Ltd", "\"Müller \"\"M\"\", Ltd\"")]
             .map(|(text, cell)| (text, cell.to_owned())),
     );
     for (text, _) in &cases {
@@ -169,7 +169,7 @@ async fn exported_text_stays_text_in_a_spreadsheet() {
     }
     let file = browser.show(Person, "/runs.csv").await;
     for (text, cell) in cases {
-        assert!(file.contains(&format!(",\"{cell}\"")), "{text}: {file}");
+        assert!(file.contains(&format!(",{cell},")), "{text}: {file}");
     }
-    assert!(file.contains(",\"'1234567890123456789\""), "{file}");
+    assert!(file.contains(",'1234567890123456789"), "{file}");
 }
