@@ -1,10 +1,11 @@
 //! Tables, colours and questions for people at a terminal.
 
 use std::fmt::Write as _;
-use std::io::{IsTerminal as _, Write as _, stderr, stdin, stdout};
+use std::io::{IsTerminal as _, stderr, stdin};
 
 use agentprocess::time::Timestamp;
 use anyhow::{Context, ensure};
+use console::{Alignment, Term, colors_enabled, measure_text_width, pad_str, style, truncate_str};
 use quorate_env::clock::system_time;
 
 /// The last column of a table is never narrower.
@@ -31,7 +32,7 @@ pub(crate) fn escape_controls(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for (position, c) in text.char_indices() {
         let rest = &text[position..];
-        let is_colour = || COLOUR_CODES.iter().any(|code| rest.starts_with(code)) && has_colours();
+        let is_colour = || COLOUR_CODES.iter().any(|code| rest.starts_with(code)) && colors_enabled();
         if !changes_terminal(c) || rest.starts_with("\r\n") || is_colour() {
             escaped.push(c);
         } else {
@@ -47,41 +48,40 @@ pub fn line(text: &str) -> String {
     plain(text).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// The width of the terminal. `None`: the output goes elsewhere, and nothing is cut.
-fn width() -> Option<usize> {
-    let size = stdout().is_terminal().then(|| rustix::termios::tcgetwinsize(stdout()).ok())?;
-    size.map(|size| usize::from(size.ws_col)).filter(|columns| *columns > 0)
-}
-
 #[derive(Clone, Copy)]
 pub enum Colour {
     Bold,
     Red,
 }
 
-/// Whether to use colours: only on a terminal, and unless the user turns them off (<https://no-color.org>).
-fn has_colours() -> bool {
-    let is_wanted = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    is_wanted && stdout().is_terminal() && std::env::var_os("TERM").is_none_or(|term| term != "dumb")
-}
-
+/// Has an effect only on a terminal, and unless the user turns colours off (<https://no-color.org>).
 pub fn paint(colour: Colour, text: &str) -> String {
-    let [bold, red, end] = COLOUR_CODES;
-    let start = match colour {
-        Colour::Bold => bold,
-        Colour::Red => red,
-    };
-    if has_colours() { format!("{start}{text}{end}") } else { text.to_owned() }
+    match colour {
+        Colour::Bold => style(text).bold().to_string(),
+        Colour::Red => style(text).red().to_string(),
+    }
 }
 
 /// The width of a column with these texts. Use it for each width in `format!`, which panics above 65,535.
 pub(crate) fn column_width(texts: impl Iterator<Item = impl AsRef<str>>) -> usize {
-    texts.map(|text| text.as_ref().chars().count()).filter(|width| *width <= COLUMN_MAX).max().unwrap_or(0)
+    texts.map(|text| measure_text_width(text.as_ref())).filter(|width| *width <= COLUMN_MAX).max().unwrap_or(0)
 }
 
-/// Columns that fit the terminal: the last one is cut.
+/// The lines of a table. `is_number` gets a row and a column, and says whether that cell is aligned to the right.
+pub(crate) fn align(rows: &[Vec<String>], is_number: impl Fn(usize, usize) -> bool) -> Vec<String> {
+    let columns = 0..rows.iter().map(Vec::len).max().unwrap_or(0);
+    let widths: Vec<_> = columns.map(|column| column_width(rows.iter().filter_map(|row| row.get(column)))).collect();
+    let lines = rows.iter().enumerate().map(|(row, cells)| {
+        let side = |column| if is_number(row, column) { Alignment::Right } else { Alignment::Left };
+        let cells = cells.iter().enumerate().map(|(column, text)| pad_str(text, widths[column], side(column), None));
+        cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
+    });
+    lines.collect()
+}
+
+/// Columns that fit the terminal: the last one is cut. If the output goes elsewhere, nothing is cut.
 pub fn table<const N: usize>(header: [&str; N], rows: &[[String; N]]) -> String {
-    fit(header, rows, width())
+    fit(header, rows, Term::stdout().size_checked().map(|(_, columns)| columns.into()))
 }
 
 /// Formats a table without cutting any cell, since people decide on its content.
@@ -90,23 +90,15 @@ pub fn complete_table<const N: usize>(header: [&str; N], rows: &[[String; N]]) -
 }
 
 fn fit<const N: usize>(header: [&str; N], rows: &[[String; N]], width: Option<usize>) -> String {
-    let rows: Vec<_> =
-        [header.map(str::to_owned)].into_iter().chain(rows.iter().map(|row| row.clone().map(|t| line(&t)))).collect();
-    let widths: Vec<_> = (0..N - 1).map(|column| column_width(rows.iter().map(|row| &row[column]))).collect();
-    let rest = width.map(|width| width.saturating_sub(widths.iter().map(|width| width + 2).sum()).max(LAST_COLUMN_MIN));
-    let lines = rows.iter().map(|row| {
-        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}  "));
-        let text = cells.collect::<String>() + &cut(&row[N - 1], rest);
-        text.trim_end().to_owned()
-    });
-    lines.collect::<Vec<_>>().join("\n")
-}
-
-fn cut(text: &str, width: Option<usize>) -> String {
-    match width {
-        Some(width) if text.chars().count() > width => text.chars().take(width - 1).chain(['…']).collect(),
-        Some(_) | None => text.to_owned(),
+    let rows = rows.iter().map(|row| row.iter().map(|text| line(text)).collect());
+    let mut rows: Vec<Vec<_>> = [header.map(str::to_owned).into()].into_iter().chain(rows).collect();
+    if let Some(width) = width {
+        let others: usize = (0..N - 1).map(|column| column_width(rows.iter().map(|row| &row[column])) + 2).sum();
+        for row in &mut rows {
+            row[N - 1] = truncate_str(&row[N - 1], width.saturating_sub(others).max(LAST_COLUMN_MIN), "…").into();
+        }
     }
+    align(&rows, |_, _| false).join("\n")
 }
 
 /// A time as people say it, such as `in 2 h` or `3 d ago`. Other texts stay as they are.
@@ -131,18 +123,15 @@ fn distance(ms: i64) -> String {
     if ms > 0 { format!("in {text}") } else { format!("{text} ago") }
 }
 
-/// Whether there is a person who can answer.
+/// Whether there is a person who can see a question, and answer it.
 pub fn is_interactive() -> bool {
-    stdin().is_terminal()
+    stdin().is_terminal() && stderr().is_terminal()
 }
 
 /// Asks a question, and returns the answer. It can be empty.
 pub fn ask(question: &str) -> anyhow::Result<String> {
-    // There is nowhere else to report an error.
-    let _ = write!(stderr(), "{} ", escape_controls(question));
-    let mut answer = String::new();
-    let bytes = stdin().read_line(&mut answer).context("cannot read the answer")?;
-    ensure!(bytes > 0, "there is no answer; nothing was changed");
+    let prompt = dialoguer::Input::<String>::new().with_prompt(escape_controls(question.trim_end_matches(':')));
+    let answer = prompt.allow_empty(true).interact_text().context("there is no answer; nothing was changed")?;
     Ok(answer.trim().to_owned())
 }
 
@@ -168,6 +157,8 @@ mod tests {
         assert_eq!(fit(["RUN", "TEXT"], &rows, Some(20)), "RUN  TEXT\nr_1  a long text th…");
         assert_eq!(fit(["RUN", "TEXT"], &rows, Some(1)), "RUN  TEXT\nr_1  a long text…");
         assert_eq!(fit(["RUN", "TEXT"], &[], Some(80)), "RUN  TEXT");
+        let wide = [["東京都".to_owned(), "a".to_owned()]];
+        assert_eq!(fit(["CITY", "TEXT"], &wide, None), "CITY    TEXT\n東京都  a");
     }
 
     #[test]

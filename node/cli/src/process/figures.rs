@@ -11,7 +11,7 @@ use reqwest::Method;
 use crate::client::Client;
 use crate::client::query::encode;
 use crate::output::print_file;
-use crate::output::terminal::{column_width, line, table};
+use crate::output::terminal::{align, line, table};
 
 #[derive(Args)]
 pub(super) struct Figures {
@@ -104,12 +104,8 @@ fn print_table(table: &Table) {
     for row in &table.rows {
         rows.push(std::iter::once(line(&row.name)).chain(row.cells.iter().map(|cell| line(&cell.text))).collect());
     }
-    for row in &rows {
-        let cells = row.iter().enumerate().map(|(column, text)| {
-            let width = column_width(rows.iter().filter_map(|row| row.get(column)));
-            if column == 0 { format!("{text:<width$}") } else { format!("{text:>width$}") }
-        });
-        println!("  {}", cells.collect::<Vec<_>>().join("  ").trim_end());
+    for text in align(&rows, |_, column| column > 0) {
+        println!("  {text}");
     }
 }
 

@@ -4,12 +4,12 @@ use agentprocess::json::Object;
 use quorate_model::story::{Act, Entry, Fact, LineKind, Story, Wording};
 use quorate_model::view::allowed::Allowed;
 use quorate_model::view::instruction::in_utc;
-use quorate_model::view::shown::{self, Cell, FormatWithTitles, Table};
+use quorate_model::view::shown::{self, FormatWithTitles, Table};
 use quorate_model::view::{Evidence, Journal, RunContext, RunView, held_call};
 use quorate_views::View;
 
 use crate::client::mcp::Mcp;
-use crate::output::terminal::{Colour, column_width, line, paint, plain};
+use crate::output::terminal::{Colour, align, column_width, line, paint, plain};
 
 /// Reads a run's journal, or warns and returns an empty one. Without it, a command still shows all results and decisions.
 pub(crate) async fn journal(mcp: &Mcp, run: &str) -> Journal {
@@ -178,15 +178,9 @@ fn section(heading: &str, text: &str) -> String {
 }
 
 fn table_text(table: &Table) -> String {
-    let rows = || [&table.columns].into_iter().chain(&table.rows);
-    let width = |column: usize| column_width(rows().map(|row| line(&row[column].text)));
-    let widths: Vec<_> = (0..table.columns.len()).map(width).collect();
-    let cell = |(cell, width): (&Cell, &usize)| {
-        let (text, width) = (line(&cell.text), *width);
-        if cell.is_number { format!("{text:>width$}") } else { format!("{text:<width$}") }
-    };
-    let lines = rows().map(|row| row.iter().zip(&widths).map(cell).collect::<Vec<_>>().join("  "));
-    lines.map(|text| format!("    {}", text.trim_end())).collect::<Vec<_>>().join("\n")
+    let rows: Vec<_> = [&table.columns].into_iter().chain(&table.rows).collect();
+    let texts: Vec<_> = rows.iter().map(|row| row.iter().map(|cell| line(&cell.text)).collect()).collect();
+    format!("    {}", align(&texts, |row, column| rows[row][column].is_number).join("\n    "))
 }
 
 #[cfg(test)]
