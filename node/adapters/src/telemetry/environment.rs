@@ -4,24 +4,20 @@ use anyhow::Context as _;
 use opentelemetry::KeyValue;
 use opentelemetry_sdk::Resource;
 use percent_encoding::percent_decode_str;
-use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
+use reqwest::header::{HeaderName, HeaderValue};
 
-/// The first one that is set counts.
 const HEADERS: [&str; 2] = ["OTEL_EXPORTER_OTLP_TRACES_HEADERS", "OTEL_EXPORTER_OTLP_HEADERS"];
 const ATTRIBUTES: &str = "OTEL_RESOURCE_ATTRIBUTES";
 
-/// The headers of each request to the collector. Errors do not show them, since they hold keys.
-pub(super) fn headers(environment: impl Fn(&str) -> Option<String>) -> anyhow::Result<HeaderMap> {
-    let mut headers = HeaderMap::new();
-    let set = HEADERS.into_iter().find_map(|name| Some((name, environment(name).filter(|text| !text.is_empty())?)));
-    let Some((variable, text)) = set else { return Ok(headers) };
-    for (index, (name, value)) in pairs(variable, &text)?.into_iter().enumerate() {
-        let invalid = || format!("{variable}: entry {} is no valid HTTP header; write NAME=VALUE", index + 1);
-        let mut value = HeaderValue::from_bytes(value.as_bytes()).with_context(invalid)?;
-        value.set_sensitive(true);
-        headers.append(HeaderName::try_from(name).with_context(invalid)?, value);
+/// The exporter reads these variables itself, and would silently drop a malformed entry. Errors do not show it, since it holds a key.
+pub(super) fn check_headers(environment: impl Fn(&str) -> Option<String>) -> anyhow::Result<()> {
+    for variable in HEADERS {
+        for (number, (name, value)) in (1..).zip(pairs(variable, &environment(variable).unwrap_or_default())?) {
+            let is_valid = name.parse::<HeaderName>().is_ok() && value.parse::<HeaderValue>().is_ok();
+            anyhow::ensure!(is_valid, "{variable}: entry {number} is no valid HTTP header; write NAME=VALUE in ASCII");
+        }
     }
-    Ok(headers)
+    Ok(())
 }
 
 /// What all spans say about this node. The variables override our own attributes.
@@ -60,16 +56,10 @@ mod tests {
     }
 
     #[test]
-    fn headers_are_decoded_and_errors_hide_them() {
-        let general = (HEADERS[1], "Authorization=Basic%20YQ==, x-team = a%2Cb,");
-        let found = headers(variables([general])).unwrap();
-        assert_eq!(found["authorization"].to_str().unwrap(), "Basic YQ==");
-        assert_eq!(found["x-team"].to_str().unwrap(), "a,b");
-        let site = headers(variables([(HEADERS[1], "x-site=Z%C3%BCrich")])).unwrap();
-        assert_eq!(site["x-site"].as_bytes(), "Zürich".as_bytes());
-        assert_eq!(headers(variables([general, (HEADERS[0], "a=1")])).unwrap().len(), 1);
-        for text in ["a=1,secret", "a=1,b=secret%0A", "a=1,secret key=2"] {
-            let error = format!("{:#}", headers(variables([(HEADERS[1], text)])).unwrap_err());
+    fn malformed_headers_stop_the_start_and_errors_hide_them() {
+        check_headers(variables([(HEADERS[1], "Authorization=Basic%20YQ==, x-team = a%2Cb,")])).unwrap();
+        for text in ["a=1,secret", "a=1,b=secret%0A", "a=1,secret key=2", "a=1,b=secret%C3%BC"] {
+            let error = format!("{:#}", check_headers(variables([(HEADERS[1], text)])).unwrap_err());
             assert!(error.starts_with("OTEL_EXPORTER_OTLP_HEADERS: entry 2") && !error.contains("secret"), "{error}");
         }
     }

@@ -1,26 +1,21 @@
 //! Sends spans to an OpenTelemetry collector (OTLP over HTTP). Calls never wait for it: spans that it does not take in time
-//! are dropped and counted.
+//! are dropped and counted. The batch processor of the SDK does not tell how many it drops, so the queue is ours.
 
 use std::fmt;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
-use opentelemetry_proto::transform::common::tonic::ResourceAttributesWithSchema;
-use opentelemetry_proto::transform::trace::tonic::group_spans_by_resource_and_scope;
+use opentelemetry_otlp::{Protocol, SpanExporter, WithExportConfig as _, WithHttpConfig as _};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::error::OTelSdkResult;
-use opentelemetry_sdk::trace::{Span, SpanData, SpanProcessor};
+use opentelemetry_sdk::trace::{Span, SpanData, SpanExporter as _, SpanProcessor};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
-use prost::Message as _;
-use reqwest::Client;
-use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use tokio::sync::mpsc;
 
-use crate::http_client::{client, rejection, root_cause};
+use crate::http_client::client;
 
 /// How many spans can wait for the collector. A span takes less than a kilobyte.
 const WAITING_MAX: usize = 8192;
@@ -48,22 +43,19 @@ impl Collector for TraceMetrics {
 }
 
 /// Starts a task that sends spans, and returns its queue.
-pub(super) fn start(
-    endpoint: &str,
-    mut headers: HeaderMap,
-    resource: &Resource,
-) -> anyhow::Result<(Queue, TraceMetrics)> {
+pub(super) fn start(endpoint: &str, resource: &Resource) -> anyhow::Result<(Queue, TraceMetrics)> {
+    let mut exporter = SpanExporter::builder()
+        .with_http()
+        .with_http_client(client(TIMEOUT).context("cannot create the client for traces")?)
+        .with_protocol(Protocol::HttpBinary)
+        .with_endpoint(format!("{}/v1/traces", endpoint.trim_end_matches('/')))
+        .with_timeout(TIMEOUT)
+        .build()
+        .context("cannot export traces")?;
+    exporter.set_resource(resource);
     let (sender, spans) = mpsc::channel(WAITING_MAX);
     let metrics = TraceMetrics::default();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-protobuf"));
-    let exporter = Exporter {
-        headers,
-        url: format!("{}/v1/traces", endpoint.trim_end_matches('/')),
-        http: client(TIMEOUT).context("cannot create the client for traces")?,
-        resource: resource.into(),
-        metrics: metrics.clone(),
-    };
-    tokio::spawn(exporter.run(spans));
+    tokio::spawn(export(exporter, spans, metrics.clone()));
     Ok((Queue { sender, metrics: metrics.clone() }, metrics))
 }
 
@@ -91,47 +83,20 @@ impl SpanProcessor for Queue {
     }
 }
 
-struct Exporter {
-    url: String,
-    http: Client,
-    headers: HeaderMap,
-    resource: ResourceAttributesWithSchema,
-    metrics: TraceMetrics,
-}
-
-impl Exporter {
-    async fn run(self, mut spans: mpsc::Receiver<SpanData>) {
-        let (mut batch, mut failing) = (Vec::new(), false);
-        while spans.recv_many(&mut batch, BATCH_MAX).await > 0 {
-            let count = batch.len();
-            let sent = self.send(std::mem::take(&mut batch)).await;
-            self.metrics.count(if sent.is_ok() { "sent" } else { "failed" }, count);
-            if let Err(error) = &sent
-                && !failing
-            {
-                tracing::warn!(%error, "cannot send traces to the collector; calls are not affected");
-            }
-            failing = sent.is_err();
-            if failing || count < BATCH_MAX {
-                tokio::time::sleep(INTERVAL).await;
-            }
+async fn export(exporter: SpanExporter, mut spans: mpsc::Receiver<SpanData>, metrics: TraceMetrics) {
+    let (mut batch, mut failing) = (Vec::new(), false);
+    while spans.recv_many(&mut batch, BATCH_MAX).await > 0 {
+        let count = batch.len();
+        let sent = exporter.export(std::mem::take(&mut batch)).await;
+        metrics.count(if sent.is_ok() { "sent" } else { "failed" }, count);
+        if let Err(error) = &sent
+            && !failing
+        {
+            tracing::warn!(%error, "cannot send traces to the collector; calls are not affected");
         }
-    }
-
-    async fn send(&self, spans: Vec<SpanData>) -> Result<(), String> {
-        let resource_spans = group_spans_by_resource_and_scope(spans, &self.resource);
-        let body = ExportTraceServiceRequest { resource_spans }.encode_to_vec();
-        let request = self.http.post(&self.url).headers(self.headers.clone()).body(body);
-        let response = request.send().await.map_err(|error| root_cause(&error.without_url()))?;
-        if response.status().is_success() {
-            return Ok(());
+        failing = sent.is_err();
+        if failing || count < BATCH_MAX {
+            tokio::time::sleep(INTERVAL).await;
         }
-        let mut rejection = rejection(response, None).await;
-        // A collector can repeat the key that it refuses.
-        let keys = self.headers.values().filter(|value| value.is_sensitive());
-        for key in keys.filter_map(|value| value.to_str().ok()?.split_whitespace().next_back()) {
-            rejection.reason = rejection.reason.replace(key, "***");
-        }
-        Err(rejection.to_string())
     }
 }

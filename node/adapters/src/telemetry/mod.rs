@@ -48,7 +48,8 @@ pub fn start(settings: &Tracing, address: &str) -> anyhow::Result<Option<(TraceL
     let Some(endpoint) = &settings.otlp_endpoint else { return Ok(None) };
     let variable = |name: &str| std::env::var(name).ok();
     let resource = environment::resource(address, variable)?;
-    let (queue, metrics) = exporter::start(endpoint, environment::headers(variable)?, &resource)?;
+    environment::check_headers(variable)?;
+    let (queue, metrics) = exporter::start(endpoint, &resource)?;
     let provider = SdkTracerProvider::builder()
         .with_sampler(sampler::sampler(settings.sample))
         .with_resource(resource)
