@@ -114,6 +114,15 @@ pub(crate) struct Limits {
     pub drain: Duration,
 }
 
+/// How a client sends its secret (RFC 6749, section 2.3.1). Providers register each client for one of them.
+#[derive(Clone, Copy, Default, PartialEq, serde::Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum ClientAuth {
+    #[default]
+    Basic,
+    Post,
+}
+
 #[derive(clap::Args)]
 #[command(next_help_heading = "Connection")]
 pub(crate) struct Connection {
@@ -132,6 +141,9 @@ pub(crate) struct Connection {
     /// File with the client secret (default: the variable `QUORATE_CLIENT_SECRET`)
     #[arg(long, value_name = "FILE", requires = "token_url")]
     pub client_secret_file: Option<PathBuf>,
+    /// How the provider takes the client secret: by HTTP Basic, or as a form field
+    #[arg(long, value_name = "METHOD", requires = "token_url", value_enum, default_value_t)]
+    pub client_auth: ClientAuth,
     /// Parameter of the token request, such as scope, audience or resource; repeat it for several
     #[arg(long, value_name = "NAME=VALUE", requires = "token_url", value_parser = pair)]
     pub token_param: Vec<(String, String)>,

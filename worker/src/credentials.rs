@@ -4,15 +4,17 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
-use reqwest::{Client, Response, StatusCode, Url, header};
+use anyhow::{Context, anyhow, ensure};
+use oauth2::basic::BasicClient;
+use oauth2::{AuthType, ClientId, ClientSecret, RequestTokenError, TokenResponse as _, TokenUrl};
+use reqwest::{Client, Url};
 use serde::Deserialize;
-use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use crate::args::Connection;
+use crate::args::{ClientAuth, Connection};
 use crate::log::{log, shorten};
+use crate::transport::OAuthHttp;
 
 const TOKEN_VARIABLE: &str = "QUORATE_TOKEN";
 const SECRET_VARIABLE: &str = "QUORATE_CLIENT_SECRET";
@@ -22,7 +24,7 @@ const DEV_AGENT: &str = "agent-1";
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Pause after a failed refresh, while the old token is still in use.
 const REFRESH_PAUSE: Duration = Duration::from_secs(15);
-const DEFAULT_LIFETIME_S: u64 = 300;
+const DEFAULT_LIFETIME: Duration = Duration::from_mins(5);
 
 pub enum Credentials {
     Token(Secret),
@@ -39,13 +41,9 @@ impl Credentials {
         let credentials = if let (Some(url), Some(id)) = (&args.token_url, &args.client_id) {
             let secret = Secret::find(args.client_secret_file.as_deref(), SECRET_VARIABLE);
             let secret = secret.context("--token-url needs --client-secret-file or QUORATE_CLIENT_SECRET")?;
-            Self::Client(Box::new(ClientCredentials::new(
-                http,
-                url.clone(),
-                id.clone(),
-                secret,
-                args.token_param.clone(),
-            )))
+            let (method, parameters) = (args.client_auth, args.token_param.clone());
+            let grant = Grant { url: url.clone(), id: id.clone(), secret, method, parameters };
+            Self::Client(Box::new(ClientCredentials::new(http, grant)))
         } else if is_dev && args.token_file.is_none() {
             Self::Dev(args.data.clone())
         } else {
@@ -83,6 +81,7 @@ fn mcp_url(server: &Url) -> String {
     url.into()
 }
 
+#[derive(Clone, PartialEq)]
 pub enum Secret {
     Fixed(String),
     /// Read at each use, so that it can be rotated.
@@ -123,12 +122,19 @@ impl DevFile {
 }
 
 /// The client credentials grant of RFC 6749.
+#[derive(Clone, PartialEq)]
+pub struct Grant {
+    pub url: Url,
+    pub id: String,
+    pub secret: Secret,
+    pub method: ClientAuth,
+    pub parameters: Vec<(String, String)>,
+}
+
+/// Gets the tokens of a grant, and renews them.
 pub struct ClientCredentials {
     http: Client,
-    url: Url,
-    id: String,
-    secret: Secret,
-    parameters: Vec<(String, String)>,
+    grant: Grant,
     cached: Mutex<Option<CachedToken>>,
 }
 
@@ -138,8 +144,8 @@ struct CachedToken {
 }
 
 impl ClientCredentials {
-    pub fn new(http: &Client, url: Url, id: String, secret: Secret, parameters: Vec<(String, String)>) -> Self {
-        Self { http: http.clone(), url, id, secret, parameters, cached: Mutex::default() }
+    pub fn new(http: &Client, grant: Grant) -> Self {
+        Self { http: http.clone(), grant, cached: Mutex::default() }
     }
 
     pub async fn discard(&self, token: &str) {
@@ -155,7 +161,7 @@ impl ClientCredentials {
             // Set before the request, which the caller's time limit can cancel.
             cached.refresh_at = Instant::now() + REFRESH_PAUSE;
         }
-        match (self.fetch().await.with_context(|| format!("no token from {}", self.url)), &*cached) {
+        match (self.fetch().await.with_context(|| format!("no token from {}", self.grant.url)), &*cached) {
             (Ok(new), _) => Ok(cached.insert(new).token.clone()),
             (Err(error), Some(old)) => {
                 log!("{error:#}; using the previous token");
@@ -166,37 +172,31 @@ impl ClientCredentials {
     }
 
     async fn fetch(&self) -> anyhow::Result<CachedToken> {
-        // Providers register a client for either HTTP Basic or form fields.
-        let mut response = self.request(true).await?;
-        if matches!(response.status(), StatusCode::BAD_REQUEST | StatusCode::UNAUTHORIZED) {
-            response = self.request(false).await?;
-        }
-        let status = response.status();
-        if !status.is_success() {
-            let text = response.text().await?.replace(&self.secret.read()?, "[secret]");
-            bail!("HTTP {status}: {}", shorten(&text, 300));
-        }
-        let body: Value = response.json().await?;
-        let token = body["access_token"].as_str().context("the response has no access_token")?.to_owned();
-        let lifetime = &body["expires_in"];
-        let lifetime = lifetime.as_u64().or_else(|| lifetime.as_str()?.parse().ok()).unwrap_or(DEFAULT_LIFETIME_S);
-        let lifetime = Duration::from_secs(lifetime).min(Duration::from_hours(24));
-        Ok(CachedToken { token, refresh_at: Instant::now() + lifetime * 3 / 4 })
-    }
-
-    async fn request(&self, basic: bool) -> anyhow::Result<Response> {
-        let secret = self.secret.read()?;
-        let mut request = self.http.post(self.url.clone()).timeout(REQUEST_TIMEOUT);
-        let mut fields = vec![("grant_type", "client_credentials")];
-        fields.extend(self.parameters.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-        if basic {
-            let encode = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
-            request = request.basic_auth(encode(&self.id), Some(encode(&secret)));
-        } else {
-            fields.extend([("client_id", self.id.as_str()), ("client_secret", &secret)]);
-        }
-        let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
-        let request = request.header(header::CONTENT_TYPE, "application/x-www-form-urlencoded").body(form);
-        Ok(request.send().await.map_err(reqwest::Error::without_url)?)
+        let Grant { url, id, secret, method, parameters } = &self.grant;
+        let secret = secret.read()?;
+        let client = BasicClient::new(ClientId::new(id.clone()))
+            .set_client_secret(ClientSecret::new(secret.clone()))
+            .set_token_uri(TokenUrl::from_url(url.clone()))
+            .set_auth_type(match method {
+                ClientAuth::Basic => AuthType::BasicAuth,
+                ClientAuth::Post => AuthType::RequestBody,
+            });
+        let request = client.exchange_client_credentials();
+        let request = parameters.iter().fold(request, |request, (name, value)| request.add_extra_param(name, value));
+        let http = OAuthHttp { client: &self.http, timeout: REQUEST_TIMEOUT };
+        let tokens = request.request_async(&http).await.map_err(|error| match error {
+            RequestTokenError::ServerResponse(refusal) => anyhow!(
+                "{}; check the client's id, its secret and --client-auth (clientAuth in mcp.json)",
+                shorten(&refusal.to_string().replace(&secret, "[secret]"), 300)
+            ),
+            // Without the cause, which can quote a token.
+            RequestTokenError::Parse(..) => {
+                anyhow!("the response is not one of OAuth, or lacks a field such as token_type")
+            }
+            RequestTokenError::Request(cause) => cause.into(),
+            RequestTokenError::Other(reason) => anyhow!(reason),
+        })?;
+        let lifetime = tokens.expires_in().unwrap_or(DEFAULT_LIFETIME).min(Duration::from_hours(24));
+        Ok(CachedToken { token: tokens.access_token().secret().clone(), refresh_at: Instant::now() + lifetime * 3 / 4 })
     }
 }

@@ -1,9 +1,12 @@
 //! HTTP and MCP clients, for the process server and for tool servers.
 
+use std::io;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use futures_util::future::BoxFuture;
+use oauth2::{AsyncHttpClient, HttpRequest, HttpResponse};
 use reqwest::{Certificate, Client, ClientBuilder, NoProxy, Proxy};
 use rmcp::RoleClient;
 use rmcp::model::{CallToolRequestParams, CallToolResult, ProtocolVersion};
@@ -19,6 +22,7 @@ pub type Mcp = RunningService<RoleClient, ()>;
 pub type HttpError = StreamableHttpError<reqwest::Error>;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const OAUTH_RESPONSE_BYTES_MAX: usize = 1 << 20;
 const LONGEST_RETRY_AFTER: Duration = Duration::from_hours(1);
 
 /// Returns an HTTP client without an overall time limit, since subscriptions stay open. Callers set their own.
@@ -62,6 +66,36 @@ fn certificates(file: &Path) -> anyhow::Result<Vec<Certificate>> {
     let certificates = Certificate::from_pem_bundle(&std::fs::read(file)?)?;
     ensure!(!certificates.is_empty(), "no certificate found; use a file in PEM format");
     Ok(certificates)
+}
+
+/// Lets `oauth2` and rmcp call an authorization server with our CAs and proxies.
+pub struct OAuthHttp<'a> {
+    pub client: &'a Client,
+    pub timeout: Duration,
+}
+
+impl<'c> AsyncHttpClient<'c> for OAuthHttp<'_> {
+    type Error = io::Error;
+    type Future = BoxFuture<'c, io::Result<HttpResponse>>;
+
+    fn call(&'c self, request: HttpRequest) -> Self::Future {
+        let failed = |error: reqwest::Error| io::Error::other(error.without_url());
+        Box::pin(async move {
+            let mut request = reqwest::Request::try_from(request).map_err(failed)?;
+            *request.timeout_mut() = Some(self.timeout);
+            let mut response = self.client.execute(request).await.map_err(failed)?;
+            let mut answer = HttpResponse::default();
+            *answer.status_mut() = response.status();
+            answer.headers_mut().clone_from(response.headers());
+            while let Some(chunk) = response.chunk().await.map_err(failed)? {
+                answer.body_mut().extend_from_slice(&chunk);
+                if answer.body().len() > OAUTH_RESPONSE_BYTES_MAX {
+                    return Err(io::Error::other("the answer of the provider has more than 1 MiB"));
+                }
+            }
+            Ok(answer)
+        })
+    }
 }
 
 /// Uses the newest revision of MCP that the server has.

@@ -2,6 +2,7 @@
 //! `SSL_CERT_FILE` and `SSL_CERT_DIR`.
 
 mod guard;
+pub mod oauth;
 mod proxies;
 mod rejection;
 #[cfg(test)]

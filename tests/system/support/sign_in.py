@@ -54,7 +54,7 @@ class Provider:
         signed = ".".join(encode(json.dumps(part).encode()) for part in [{"alg": "RS256", "kid": "k"}, claims])
         signature = subprocess.check_output(["openssl", "dgst", "-sha256", "-sign", self.key], input=signed.encode())
         token = f"{signed}.{encode(signature)}"
-        return 200, {"id_token": token, "access_token": token}
+        return 200, {"id_token": token, "access_token": token, "token_type": "Bearer"}
 
 
 @dataclass

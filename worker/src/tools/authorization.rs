@@ -8,7 +8,7 @@ use rmcp::transport::streamable_http_client::AuthRequiredError;
 use super::config::ServerConfig;
 use super::login::Login;
 use super::secrets::Tokens;
-use crate::credentials::{ClientCredentials, Secret};
+use crate::credentials::ClientCredentials;
 use crate::transport::{self, HttpError};
 
 pub enum Authorization {
@@ -26,8 +26,7 @@ impl Authorization {
     /// Returns the authorization of a tool server, whose entry is in `file`.
     pub fn of(server: &str, config: &ServerConfig, file: &Path, http: &reqwest::Client, tokens: &Tokens) -> Self {
         if let Some(grant) = config.grant.clone() {
-            let secret = Secret::Fixed(grant.secret);
-            let credentials = Box::new(ClientCredentials::new(http, grant.url, grant.id, secret, grant.parameters));
+            let credentials = Box::new(ClientCredentials::new(http, grant));
             return Self::Client { server: server.to_owned(), credentials, tokens: tokens.clone() };
         }
         let has_header = config.headers.keys().any(|name| name.eq_ignore_ascii_case("authorization"));

@@ -8,11 +8,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail, ensure};
-use reqwest::Url;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::filter::ToolFilter;
+use crate::args::ClientAuth;
+use crate::credentials::{Grant, Secret};
 
 const CALL_TIMEOUT: Duration = Duration::from_mins(5);
 /// Parts of the names of keys that limit something, in lower case.
@@ -41,21 +42,14 @@ pub struct ServerConfig {
     pub ignored: Vec<String>,
 }
 
-/// How the worker gets tokens by OAuth client credentials.
-#[derive(Clone, PartialEq)]
-pub struct Grant {
-    pub url: Url,
-    pub id: String,
-    pub secret: String,
-    pub parameters: Vec<(String, String)>,
-}
-
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 struct GrantEntry {
     token_url: String,
     client_id: String,
     client_secret: String,
+    #[serde(default)]
+    client_auth: ClientAuth,
     #[serde(default)]
     parameters: BTreeMap<String, String>,
 }
@@ -67,7 +61,8 @@ impl GrantEntry {
         Ok(Grant {
             url: url.map_err(|error| anyhow!("clientCredentials.tokenUrl: {error}"))?,
             id: variables.expand(&self.client_id)?,
-            secret: variables.expand(&self.client_secret)?,
+            secret: Secret::Fixed(variables.expand(&self.client_secret)?),
+            method: self.client_auth,
             parameters: parameters.collect::<anyhow::Result<_>>()?,
         })
     }

@@ -136,8 +136,9 @@ impl Secrets {
                 previous = argument;
             }
             secrets.add("", server.url.as_deref().unwrap_or_default());
-            if let Some(grant) = server.grant.as_ref().filter(|grant| grant.secret.len() >= PASSWORD_BYTES_MIN) {
-                secrets.add_value("clientSecret", &grant.secret);
+            let client_secret = server.grant.as_ref().and_then(|grant| grant.secret.read().ok());
+            if let Some(secret) = client_secret.filter(|secret| secret.len() >= PASSWORD_BYTES_MIN) {
+                secrets.add_value("clientSecret", &secret);
             }
         }
         secrets.values.sort_by(|one, other| other.len().cmp(&one.len()).then_with(|| one.cmp(other)));

@@ -116,7 +116,8 @@ class Handler(BaseHTTPRequestHandler):
         text = self.rfile.read(int(self.headers["Content-Length"])).decode()
         token = read("bank-token")
         if self.path == "/token":
-            self.reply({} if "scope=pay" in text else {"status": 400}, json.dumps({"access_token": token}))
+            granted = {"access_token": token, "token_type": "Bearer"}
+            self.reply({} if "scope=pay" in text else {"status": 400}, json.dumps(granted))
         elif self.path == "/moved":
             self.reply({"status": 307, "headers": {"Location": "/mcp"}}, "")
         elif token and self.headers["Authorization"] != f"Bearer {token}":

@@ -90,15 +90,15 @@ async fn expired_tokens_are_replaced() {
     fixture.connection.pop();
     fixture.script(DONE);
     let options = issuer.serve(3600).await;
-    for client in ["basic", "form"] {
+    for (client, method) in [("basic", ""), ("form", " --client-auth=post")] {
         let run = fixture.start("job", client).await;
-        fixture.once(&format!("{options} --client-id={client} -- ./script")).await.unwrap();
+        fixture.once(&format!("{options} --client-id={client}{method} -- ./script")).await.unwrap();
         assert_eq!(fixture.accepted(&run).await["by"], client);
     }
     assert_eq!(issuer.issued.load(Ordering::Relaxed), 3);
     assert_contains(
-        &fixture.once(&format!("{options} --client-id=other -- true")).await.unwrap_err(),
-        "invalid_client",
+        &fixture.once(&format!("{options} --client-id=form -- true")).await.unwrap_err(),
+        "invalid_client; check the client's id, its secret and --client-auth",
     );
 }
 

@@ -42,14 +42,16 @@ impl Issuer {
         let issuer = self.clone();
         let grant = move |headers: HeaderMap, form: String| async move {
             let basic = format!("Basic {}", STANDARD.encode("basic:a%2Bb"));
-            let client = match form.strip_prefix("grant_type=client_credentials&scope=work") {
+            let fields = form.strip_prefix("grant_type=client_credentials");
+            let client = match fields.and_then(|fields| fields.strip_suffix("&scope=work")) {
                 Some("") if headers["authorization"] == basic => "basic",
                 Some("&client_id=form&client_secret=a%2Bb") => "form",
                 Some(_) | None => return Err((StatusCode::UNAUTHORIZED, r#"{"error": "invalid_client"}"#)),
             };
             let is_first = issuer.issued.fetch_add(1, Ordering::Relaxed) == 0;
             let token = issuer.token(client, if is_first { -10 } else { lifetime_s });
-            Ok(json!({ "access_token": token, "token_type": "Bearer", "expires_in": lifetime_s }).to_string())
+            let granted = json!({ "access_token": token, "token_type": "Bearer", "expires_in": lifetime_s });
+            Ok(([("content-type", "application/json")], granted.to_string()))
         };
         let url = serve(axum::Router::new().route("/token", axum::routing::post(grant))).await;
         format!("--token-url={url}/token --client-secret-file=secret --token-param=scope=work")

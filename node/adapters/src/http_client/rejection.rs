@@ -49,11 +49,14 @@ pub(super) fn parse_retry_after(text: &str, now: SystemTime) -> Option<Duration>
 }
 
 pub(super) fn reason(body: &str, url: &Url, key: Option<&str>) -> String {
-    let mut message = message(body.trim());
     let written = url.path().split('/').chain(url.query().unwrap_or_default().split(['&', '='])).map(str::to_owned);
     let in_url = written.chain(url.query_pairs().map(|(_, value)| value.into_owned()));
-    let key = key.filter(|key| key.len() >= KEY_BYTES_MIN).map(str::to_owned);
-    for secret in key.into_iter().chain(in_url.filter(|part| part.len() >= URL_SECRET_BYTES_MIN)) {
+    printable(message(body.trim()), key, in_url.filter(|part| part.len() >= URL_SECRET_BYTES_MIN))
+}
+
+/// The start of a service's message on one line, without the key and the other secrets.
+pub(super) fn printable(mut message: String, key: Option<&str>, secrets: impl IntoIterator<Item = String>) -> String {
+    for secret in key.filter(|key| key.len() >= KEY_BYTES_MIN).map(str::to_owned).into_iter().chain(secrets) {
         message = message.replace(&secret, "***");
     }
     let words: Vec<_> =

@@ -56,7 +56,7 @@ impl Mail {
     /// Logs in as `user` with the tokens of `client` (XOAUTH2).
     #[must_use]
     pub fn with_oauth(mut self, user: String, client: OAuthClient) -> Self {
-        self.server.set_login(user, Secret::OAuth(client));
+        self.server.set_login(user, Secret::OAuth(Box::new(client)));
         self
     }
 

@@ -2,26 +2,27 @@
 
 use std::time::Duration;
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::Value;
+use oauth2::basic::BasicClient;
+use oauth2::{
+    AuthType, ClientId, ClientSecret, EndpointNotSet, EndpointSet, RequestTokenError, Scope, TokenResponse as _,
+    TokenUrl,
+};
 use tokio::time::Instant;
 
 use super::smtp::LoginError;
-use crate::http_client::{client, rejection, root_cause};
+use crate::http_client::client;
+use crate::http_client::oauth::{OAuthHttp, explain};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
-const RESPONSE_BYTES_MAX: usize = 64 << 10;
 /// A token is renewed this long before it expires.
 const MARGIN: Duration = Duration::from_mins(1);
 const LIFETIME_MAX: Duration = Duration::from_hours(1);
-const FORM: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
 pub struct OAuthClient {
     http: reqwest::Client,
-    token_url: String,
+    client: BasicClient<EndpointNotSet, EndpointNotSet, EndpointNotSet, EndpointNotSet, EndpointSet>,
     secret: String,
-    /// The body of a token request.
-    form: String,
+    scope: Scope,
 }
 
 pub(super) struct Token {
@@ -30,41 +31,22 @@ pub(super) struct Token {
 }
 
 impl OAuthClient {
-    pub fn new(token_url: &str, client_id: &str, secret: &str, scope: &str) -> Result<Self, reqwest::Error> {
-        let fields = [
-            ("grant_type", "client_credentials"),
-            ("client_id", client_id),
-            ("client_secret", secret),
-            ("scope", scope),
-        ];
-        let form = fields.map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, FORM)));
-        Ok(Self {
-            http: client(TIMEOUT)?,
-            token_url: token_url.to_owned(),
-            secret: secret.to_owned(),
-            form: form.join("&"),
-        })
+    pub fn new(token_url: &str, client_id: &str, secret: &str, scope: &str) -> anyhow::Result<Self> {
+        let http = client(TIMEOUT)?;
+        let client = BasicClient::new(ClientId::new(client_id.to_owned()))
+            .set_client_secret(ClientSecret::new(secret.to_owned()))
+            .set_auth_type(AuthType::RequestBody)
+            .set_token_uri(TokenUrl::new(token_url.to_owned())?);
+        Ok(Self { http, client, secret: secret.to_owned(), scope: Scope::new(scope.to_owned()) })
     }
 
     pub(super) async fn token(&self) -> Result<Token, LoginError> {
-        let failed =
-            |why: &str, is_refusal| LoginError { reason: format!("no token from oauth.token_url: {why}"), is_refusal };
-        let no_response = |error: reqwest::Error| failed(&root_cause(&error.without_url()), false);
-        let request = self.http.post(&self.token_url).header("content-type", "application/x-www-form-urlencoded");
-        let mut response = request.body(self.form.clone()).send().await.map_err(no_response)?;
-        if !response.status().is_success() {
-            let rejection = rejection(response, Some(self.secret.as_str())).await;
-            return Err(failed(&rejection.to_string(), rejection.status.is_client_error()));
-        }
-        let mut body = Vec::new();
-        while body.len() < RESPONSE_BYTES_MAX
-            && let Some(part) = response.chunk().await.map_err(no_response)?
-        {
-            body.extend_from_slice(&part);
-        }
-        let body: Value = serde_json::from_slice(&body).unwrap_or_default();
-        let text = body["access_token"].as_str().ok_or_else(|| failed("the response has no access_token", true))?;
-        let lifetime = Duration::from_secs(body["expires_in"].as_u64().unwrap_or(0)).min(LIFETIME_MAX);
-        Ok(Token { text: text.to_owned(), renew_at: Instant::now() + lifetime.saturating_sub(MARGIN) })
+        let request = self.client.exchange_client_credentials().add_scope(self.scope.clone());
+        let tokens = request.request_async(&OAuthHttp(&self.http)).await.map_err(|error| LoginError {
+            reason: format!("no token from oauth.token_url: {}", explain(&error, Some(&self.secret))),
+            is_refusal: !matches!(error, RequestTokenError::Request(_)),
+        })?;
+        let lifetime = tokens.expires_in().unwrap_or_default().min(LIFETIME_MAX).saturating_sub(MARGIN);
+        Ok(Token { text: tokens.access_token().secret().clone(), renew_at: Instant::now() + lifetime })
     }
 }

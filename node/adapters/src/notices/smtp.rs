@@ -52,7 +52,7 @@ impl fmt::Debug for SmtpServer {
 
 pub(super) enum Secret {
     Password(String),
-    OAuth(OAuthClient),
+    OAuth(Box<OAuthClient>),
 }
 
 struct Login {

@@ -71,7 +71,7 @@ impl Introspection {
     async fn ask(&self, issuer: &str, token: &str) -> Result<Value, Refusal> {
         let client = (self.client_id.as_str(), self.client_secret.as_str());
         let fields = [("token", token), ("token_type_hint", "access_token")];
-        let request = self.provider.post_form(self.provider.url(), client, &fields);
+        let request = self.provider.post_form(client, &fields);
         let answer = self.provider.send(request).await.map_err(Refusal::unavailable)?;
         let is_other = |iss: &Value| !iss.is_null() && iss != issuer;
         match answer.get("active").and_then(Value::as_bool) {

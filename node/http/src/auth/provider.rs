@@ -12,6 +12,7 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetri
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use quorate_adapters::blocking::poll;
+use quorate_adapters::http_client::oauth::read_limited;
 use quorate_adapters::http_client::{client, client_trusting};
 use quorate_env::live::Live;
 use reqwest::{Method, RequestBuilder, Url, header};
@@ -24,7 +25,6 @@ use super::validate::is_trustworthy_url;
 pub const TIMEOUT: Duration = Duration::from_secs(5);
 /// The pods of many clusters cannot reach the internet, and a token waits for the keys.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(2);
-const RESPONSE_BYTES_MAX: usize = 1 << 20;
 const ERROR_CHARS_MAX: usize = 500;
 
 /// The characters to encode in forms. Some issuers do not decode a client's credentials, so the set is minimal.
@@ -39,7 +39,7 @@ pub struct Provider {
     token_file: Option<PathBuf>,
     /// What the file has contained lately. Kubernetes replaces it every hour.
     token: Option<Live<Result<String, String>>>,
-    client: reqwest::Client,
+    pub(super) client: reqwest::Client,
     discovery: Option<Discovery>,
     metrics: ProviderMetrics,
 }
@@ -119,10 +119,6 @@ impl Provider {
         parts(self) == parts(other)
     }
 
-    pub fn url(&self) -> &str {
-        &self.url
-    }
-
     pub fn request(&self, method: Method) -> RequestBuilder {
         self.client.request(method, &self.url)
     }
@@ -132,12 +128,11 @@ impl Provider {
         self.client.get(url).bearer_auth(token).header(header::ACCEPT, "application/json")
     }
 
-    /// A form from a client of the issuer, to any of its URLs.
-    pub fn post_form(&self, url: &str, (id, secret): (&str, &str), fields: &[(&str, &str)]) -> RequestBuilder {
+    /// A form from a client of the issuer.
+    pub fn post_form(&self, (id, secret): (&str, &str), fields: &[(&str, &str)]) -> RequestBuilder {
         let encode = |text: &str| utf8_percent_encode(text, ENCODED).to_string();
         let fields: Vec<_> = fields.iter().map(|(name, value)| format!("{}={}", encode(name), encode(value))).collect();
-        self.client
-            .post(url)
+        self.request(Method::POST)
             // RFC 6749 §2.3.1 encodes both before they are joined.
             .basic_auth(encode(id), Some(encode(secret)))
             .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
@@ -183,23 +178,15 @@ impl Provider {
         self.count(answer.await.map_err(|error| format!("{}: {error:#}", self.url)))
     }
 
-    fn count<T>(&self, answer: Result<T, String>) -> Result<T, String> {
+    pub(super) fn count<T>(&self, answer: Result<T, String>) -> Result<T, String> {
         let outcome = if answer.is_ok() { "ok" } else { "failed" };
         self.metrics.0.get_or_create(&RequestLabels { issuer: self.issuer.clone(), outcome }).inc();
         answer
     }
 
     async fn answer(request: RequestBuilder) -> anyhow::Result<Value> {
-        let mut response = request.send().await.map_err(reqwest::Error::without_url)?;
-        let status = response.status();
-        let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await.map_err(reqwest::Error::without_url)? {
-            body.extend_from_slice(&chunk);
-            if body.len() > RESPONSE_BYTES_MAX {
-                bail!("the response is larger than {RESPONSE_BYTES_MAX} bytes");
-            }
-        }
-        let answer = serde_json::from_slice::<Value>(&body);
+        let response = read_limited(request.send().await.map_err(reqwest::Error::without_url)?).await?;
+        let (status, answer) = (response.status(), serde_json::from_slice::<Value>(response.body()));
         if !status.is_success() {
             let error = answer.ok().and_then(|answer| {
                 let description = answer.get("error_description").and_then(Value::as_str);

@@ -6,13 +6,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use oauth2::basic::{
+    BasicErrorResponse, BasicRevocationErrorResponse, BasicTokenIntrospectionResponse, BasicTokenType,
+};
+use oauth2::{
+    AuthType, AuthUrl, AuthorizationCode, ClientId, ClientSecret, CsrfToken, EndpointNotSet, EndpointSet,
+    ExtraTokenFields, PkceCodeChallenge, PkceCodeVerifier, RedirectUrl, Scope, StandardRevocableToken,
+    StandardTokenResponse, TokenResponse as _, TokenUrl,
+};
+use quorate_adapters::http_client::oauth::{OAuthHttp, explain};
 use quorate_proto::{Caller, CallerKind};
 use reqwest::{Method, Url};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use sha2::{Digest, Sha256};
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::{Instant, timeout};
 
@@ -86,28 +92,41 @@ pub struct SignIn {
 #[derive(Debug, Deserialize)]
 struct Endpoints {
     issuer: String,
-    authorization_endpoint: String,
-    token_endpoint: String,
+    authorization_endpoint: AuthUrl,
+    token_endpoint: TokenUrl,
+    #[serde(default)]
+    token_endpoint_auth_methods_supported: Vec<String>,
     end_session_endpoint: Option<String>,
     #[serde(default)]
     authorization_response_iss_parameter_supported: bool,
     userinfo_endpoint: Option<String>,
 }
 
-#[derive(Deserialize)]
-struct Tokens {
-    access_token: String,
+#[derive(Debug, Deserialize, Serialize)]
+struct IdToken {
     id_token: String,
 }
 
+impl ExtraTokenFields for IdToken {}
+
+type Tokens = StandardTokenResponse<IdToken, BasicTokenType>;
+type Client = oauth2::Client<
+    BasicErrorResponse,
+    Tokens,
+    BasicTokenIntrospectionResponse,
+    StandardRevocableToken,
+    BasicRevocationErrorResponse,
+    EndpointSet,
+    EndpointNotSet,
+    EndpointNotSet,
+    EndpointNotSet,
+    EndpointSet,
+>;
+
 impl PendingSignIn {
-    fn new(issuer: &str) -> Result<Self, Refusal> {
-        let secret = || {
-            let mut bytes = [0; 32];
-            getrandom::fill(&mut bytes).map_err(|error| Refusal::unavailable(format!("no random bytes: {error}")))?;
-            Ok(URL_SAFE_NO_PAD.encode(bytes))
-        };
-        Ok(Self { issuer: issuer.to_owned(), state: secret()?, nonce: secret()?, verifier: secret()? })
+    fn new(issuer: &str) -> Self {
+        let secret = || CsrfToken::new_random_len(32).into_secret();
+        Self { issuer: issuer.to_owned(), state: secret(), nonce: secret(), verifier: secret() }
     }
 }
 
@@ -126,7 +145,7 @@ impl Authenticator {
     pub async fn start_sign_in(&self, issuer: &str, callback: &str) -> Result<(PendingSignIn, Url), AuthError> {
         let start = async {
             let (_, sign_in) = self.sign_in(issuer)?;
-            let attempt = PendingSignIn::new(issuer)?;
+            let attempt = PendingSignIn::new(issuer);
             Ok((attempt.clone(), sign_in.authorization_url(&attempt, callback).await?))
         };
         start.await.map_err(log)
@@ -141,13 +160,14 @@ impl Authenticator {
     ) -> Result<SignedIn, AuthError> {
         let finish = async {
             let (issuer, sign_in) = self.sign_in(&attempt.issuer)?;
-            let Tokens { access_token, id_token } = sign_in.tokens(attempt, answer, callback).await?;
+            let tokens = sign_in.tokens(attempt, answer, callback).await?;
+            let (access_token, id_token) = (tokens.access_token().secret(), tokens.extra_fields().id_token.clone());
             let claims = issuer.id_token_claims(&id_token).await?;
             sign_in.check_id_token(&claims, &attempt.nonce, self.leeway_s)?;
-            let caller = if issuer.config.introspection.is_some() || unverified_claims(&access_token).is_some() {
-                self.decide(&access_token).await?
+            let caller = if issuer.config.introspection.is_some() || unverified_claims(access_token).is_some() {
+                self.decide(access_token).await?
             } else {
-                let caller = identify(&issuer.config, &sign_in.with_user_info(claims.clone(), &access_token).await?)?;
+                let caller = identify(&issuer.config, &sign_in.with_user_info(claims.clone(), access_token).await?)?;
                 self.seen_groups.record(&caller);
                 caller
             };
@@ -206,28 +226,39 @@ impl SignIn {
 
     /// Sends the request for tokens with a code that the issuer has never given.
     pub(super) async fn try_made_up_code(&self, callback: &str) -> Result<(), Refusal> {
-        let attempt = PendingSignIn::new(&self.id_tokens.issuer)?;
+        let attempt = PendingSignIn::new(&self.id_tokens.issuer);
         let (code, iss) = (Some(attempt.state.clone()), Some(attempt.issuer.clone()));
         self.tokens(&attempt, &Answer { code, iss, ..Answer::default() }, callback).await.map(drop)
     }
 
+    fn client(&self, endpoints: &Endpoints, callback: &str) -> Result<Client, Refusal> {
+        let callback =
+            RedirectUrl::new(callback.to_owned()).map_err(|error| Refusal::unavailable(error.to_string()))?;
+        let takes = |method: &str| endpoints.token_endpoint_auth_methods_supported.iter().any(|own| own == method);
+        let needs_form = takes("client_secret_post") && !takes("client_secret_basic");
+        Ok(oauth2::Client::new(ClientId::new(self.config.client_id.clone()))
+            .set_client_secret(ClientSecret::new(self.client_secret.clone()))
+            .set_auth_type(if needs_form { AuthType::RequestBody } else { AuthType::BasicAuth })
+            .set_auth_uri(endpoints.authorization_endpoint.clone())
+            .set_token_uri(endpoints.token_endpoint.clone())
+            .set_redirect_uri(callback))
+    }
+
     async fn authorization_url(&self, attempt: &PendingSignIn, callback: &str) -> Result<Url, Refusal> {
-        let endpoints = self.endpoints().await?;
-        let mut url = Url::parse(&endpoints.authorization_endpoint)
-            .map_err(|error| Refusal::unavailable(format!("the authorization endpoint: {error}")))?;
-        url.query_pairs_mut()
-            .extend_pairs([
-                ("response_type", "code"),
-                ("client_id", &self.config.client_id),
-                ("redirect_uri", callback),
-                ("scope", &sign_in_scopes(&self.id_tokens).join(" ")),
-                ("state", &attempt.state),
-                ("nonce", &attempt.nonce),
-                ("code_challenge", &URL_SAFE_NO_PAD.encode(Sha256::digest(&attempt.verifier))),
-                ("code_challenge_method", "S256"),
-            ])
-            .extend_pairs(&self.config.parameters);
-        Ok(url)
+        let client = self.client(&*self.endpoints().await?, callback)?;
+        let verifier = PkceCodeVerifier::new(attempt.verifier.clone());
+        let request = client
+            .authorize_url(|| CsrfToken::new(attempt.state.clone()))
+            .add_scope(Scope::new(sign_in_scopes(&self.id_tokens).join(" ")))
+            .set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&verifier))
+            .add_extra_param("nonce", &attempt.nonce);
+        Ok(self
+            .config
+            .parameters
+            .iter()
+            .fold(request, |request, (name, value)| request.add_extra_param(name, value))
+            .url()
+            .0)
     }
 
     /// Exchanges the code of the issuer's answer.
@@ -239,19 +270,16 @@ impl SignIn {
             let detail = format!("the answer names the issuer {:?} instead of {:?}", answer.iss, attempt.issuer);
             return Err(Refusal::invalid(TokenFault::UnknownIssuer, detail));
         }
-        let mut fields = vec![
-            ("grant_type", "authorization_code"),
-            ("code", answer.code()?),
-            ("redirect_uri", callback),
-            ("code_verifier", &attempt.verifier),
-        ];
-        fields.extend(self.config.parameters.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-        let client = (self.config.client_id.as_str(), self.client_secret.as_str());
+        let client = self.client(&endpoints, callback)?;
+        let request = client.exchange_code(AuthorizationCode::new(answer.code()?.to_owned()));
+        let request = request.set_pkce_verifier(PkceCodeVerifier::new(attempt.verifier.clone()));
+        let request =
+            self.config.parameters.iter().fold(request, |request, (name, value)| request.add_extra_param(name, value));
         let busy = || Refusal::unavailable("too many people are signing in at the same time".to_owned());
         let _permit = timeout(TIMEOUT, self.running.acquire()).await.ok().and_then(Result::ok).ok_or_else(busy)?;
-        let request = self.provider.post_form(&endpoints.token_endpoint, client, &fields);
-        let tokens = self.provider.send(request).await.map_err(Refusal::unavailable)?;
-        serde_json::from_value(tokens).map_err(|error| Refusal::unavailable(format!("the issuer's tokens: {error}")))
+        let tokens = request.request_async(&OAuthHttp(&self.provider.client)).await;
+        let failed = |error| format!("{}: {}", *endpoints.token_endpoint, explain(&error, Some(&self.client_secret)));
+        self.provider.count(tokens.map_err(failed)).map_err(Refusal::unavailable)
     }
 
     /// Completes the claims of a checked ID token. Many issuers have the address and the groups only in their user info
@@ -314,7 +342,7 @@ impl SignIn {
             return Err(format!("the metadata of {} is for the issuer {}", self.id_tokens.issuer, found.issuer));
         }
         let urls =
-            [&found.authorization_endpoint, &found.token_endpoint].into_iter().chain(&found.end_session_endpoint);
+            [&*found.authorization_endpoint, &*found.token_endpoint].into_iter().chain(&found.end_session_endpoint);
         if let Some(url) = urls.into_iter().find(|url| !is_trustworthy_url(url)) {
             return Err(format!("the metadata has {url}, which is not an https URL"));
         }

@@ -161,7 +161,7 @@ async fn refusals_show_the_error_and_a_repair_but_no_secret() {
     for (service, check, part) in [
         ("issuer http", "keys", "401"),
         ("issuer http", "clock", "ahead of the issuer"),
-        ("issuer http", "token endpoint", "invalid_client [hidden]"),
+        ("issuer http", "token endpoint", "invalid_client ***"),
         ("issuer opaque", "introspection", "may introspect"),
         ("mail", "message", "5.7.8 [hidden]"),
         ("channel", "message", "still valid"),

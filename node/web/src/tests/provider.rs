@@ -124,6 +124,6 @@ async fn token(
     let access_token = json!({ "iss": issuer, "aud": "quorate", "sub": "mira", "exp": exp, "azp": "pages" });
     let is_opaque = provider.user_info.lock().unwrap().is_some();
     let access_token = if is_opaque { "opaque".to_owned() } else { sign(access_token, &of_access) };
-    let tokens = json!({ "id_token": sign(id_token, &of_id), "access_token": access_token });
+    let tokens = json!({ "id_token": sign(id_token, &of_id), "access_token": access_token, "token_type": "Bearer" });
     (StatusCode::OK, Json(tokens))
 }

@@ -4,17 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use oauth2::{HttpRequest, HttpResponse};
-use reqwest::{Client, Request, Url};
+use oauth2::AsyncHttpClient as _;
+use reqwest::{Client, Url};
 use rmcp::transport::auth::{
     AuthError, AuthorizationManager, CredentialStore as _, InMemoryCredentialStore, OAuthClientConfig, OAuthHttpClient,
     OAuthHttpClientFuture, OAuthHttpRequest,
 };
 
 use super::file::Saved;
+use crate::transport::OAuthHttp;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Clone)]
 pub struct Provider {
@@ -69,25 +69,13 @@ impl Provider {
         ensure!(is_allowed, "the provider {} must use HTTPS", url.origin().ascii_serialization());
         Ok(())
     }
-
-    async fn send(&self, request: HttpRequest) -> anyhow::Result<HttpResponse> {
-        let mut request = Request::try_from(request)?;
-        self.check_scheme(request.url())?;
-        *request.timeout_mut() = Some(REQUEST_TIMEOUT);
-        let mut response = self.http.execute(request).await.map_err(reqwest::Error::without_url)?;
-        let mut answer = HttpResponse::default();
-        *answer.status_mut() = response.status();
-        answer.headers_mut().clone_from(response.headers());
-        while let Some(chunk) = response.chunk().await? {
-            answer.body_mut().extend_from_slice(&chunk);
-            ensure!(answer.body().len() <= RESPONSE_BYTES_MAX, "the answer of the provider has more than 1 MiB");
-        }
-        Ok(answer)
-    }
 }
 
 impl OAuthHttpClient for Provider {
     fn execute(&self, request: OAuthHttpRequest) -> OAuthHttpClientFuture<'_> {
-        Box::pin(async move { Ok(self.send(request.request).await?) })
+        Box::pin(async move {
+            self.check_scheme(&request.request.uri().to_string().parse()?)?;
+            Ok(OAuthHttp { client: &self.http, timeout: REQUEST_TIMEOUT }.call(request.request).await?)
+        })
     }
 }

@@ -2,20 +2,24 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
-use reqwest::{Client as Http, StatusCode, Url};
-use serde::de::DeserializeOwned;
+use anyhow::{Context, anyhow, bail, ensure};
+use oauth2::basic::{BasicClient, BasicTokenResponse};
+use oauth2::url::form_urlencoded;
+use oauth2::{
+    ClientId, DeviceAuthorizationUrl, DeviceCodeErrorResponseType, RefreshToken, RequestTokenError, Scope,
+    StandardDeviceAuthorizationResponse, TokenResponse as _, TokenUrl,
+};
+use quorate_adapters::http_client::oauth::{OAuthHttp, explain};
+use reqwest::{Client as Http, Url};
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::output::terminal::plain;
 
-const DEVICE_CODE: &str = "urn:ietf:params:oauth:grant-type:device_code";
-const INTERVAL_S: u64 = 5;
-/// The longest polling interval, even if the issuer asks for more.
-const INTERVAL_S_MAX: u64 = 60;
+/// The limits of the polling interval, whatever the issuer asks for.
+const INTERVAL_MIN: Duration = Duration::from_secs(1);
+const INTERVAL_MAX: Duration = Duration::from_mins(1);
 /// The longest lifetime of a device code that is accepted. Codes are valid for minutes.
-const CODE_S_MAX: u64 = 3600;
+const CODE_LIFETIME_MAX: Duration = Duration::from_hours(1);
 
 /// The metadata of an issuer (RFC 8414).
 #[derive(Debug, Deserialize)]
@@ -35,7 +39,6 @@ pub(super) struct Request<'a> {
     pub(super) resource: &'a str,
 }
 
-#[derive(Debug, Deserialize)]
 pub(super) struct Tokens {
     pub(super) access_token: String,
     pub(super) expires_in: Option<u64>,
@@ -51,31 +54,21 @@ pub(super) struct Refresh {
     revocation_url: Option<String>,
 }
 
-#[derive(Deserialize)]
-struct DeviceCode {
-    #[serde(rename = "device_code")]
-    secret: String,
-    user_code: String,
-    verification_uri: String,
-    verification_uri_complete: Option<String>,
-    expires_in: u64,
-    interval: Option<u64>,
-}
-
-/// An error response of an issuer (RFC 6749 §5.2).
-#[derive(Debug, Deserialize, thiserror::Error)]
-#[error("the token issuer has refused: {}", plain(error_description.as_ref().unwrap_or(error)))]
-struct Refused {
-    error: String,
-    error_description: Option<String>,
+impl From<BasicTokenResponse> for Tokens {
+    fn from(response: BasicTokenResponse) -> Self {
+        Self {
+            access_token: response.access_token().secret().clone(),
+            expires_in: response.expires_in().map(|lifetime| lifetime.as_secs()),
+            refresh_token: response.refresh_token().map(|token| token.secret().clone()),
+        }
+    }
 }
 
 impl Issuer {
     /// Reads the metadata of the issuer with this URL.
     pub(super) async fn find(http: &Http, url: &str) -> anyhow::Result<Self> {
-        check_url(url)?;
+        let mut oauth = check_url(url)?;
         let openid = format!("{}/.well-known/openid-configuration", url.trim_end_matches('/'));
-        let mut oauth = Url::parse(url)?;
         oauth.set_path(&format!("/.well-known/oauth-authorization-server{}", oauth.path().trim_end_matches('/')));
         for address in [openid.as_str(), oauth.as_str()] {
             let response = http.get(address).send().await.map_err(reqwest::Error::without_url);
@@ -97,23 +90,37 @@ impl Issuer {
     ) -> anyhow::Result<(Tokens, Option<Refresh>)> {
         let no_device = "the token issuer has no sign-in for devices (RFC 8628); use --token-file with a token that you got otherwise";
         let url = self.device_authorization_endpoint.as_deref().context(no_device)?;
-        let mut form = vec![("client_id", request.client_id), ("scope", request.scope), ("resource", request.resource)];
-        let mut code = post::<DeviceCode>(http, url, &form).await?;
+        let http = OAuthHttp(http);
+        let client = BasicClient::new(ClientId::new(request.client_id.to_owned()))
+            .set_device_authorization_url(DeviceAuthorizationUrl::from_url(check_url(url)?))
+            .set_token_uri(TokenUrl::from_url(check_url(&self.token_endpoint)?));
+        let ask = || client.exchange_device_code().add_scope(Scope::new(request.scope.to_owned()));
+        let mut code = ask().add_extra_param("resource", request.resource).request_async(&http).await;
         // Some issuers know the server from the scope only, and refuse the name of a resource.
-        if matches!(&code, Err(refused) if matches!(&*refused.error, "invalid_request" | "invalid_target")) {
-            form.pop();
-            code = post(http, url, &form).await?;
+        if let Err(RequestTokenError::ServerResponse(refusal)) = &code
+            && matches!(refusal.error().as_ref(), "invalid_request" | "invalid_target")
+        {
+            code = ask().request_async(&http).await;
         }
-        let code = code.with_context(|| format!("cannot sign in as the client {:?}", request.client_id))?;
-        eprintln!(
-            "Open {} in a browser, and enter this code: {}",
-            plain(&code.verification_uri),
-            plain(&code.user_code)
-        );
-        if let Some(complete) = &code.verification_uri_complete {
-            eprintln!("Or open {}, and compare the code.", plain(complete));
+        let code: StandardDeviceAuthorizationResponse = code.map_err(|error| {
+            anyhow!("cannot sign in at {url} as the client {:?}: {}", request.client_id, explain(&error, None))
+        })?;
+        let (page, user_code) = (plain(code.verification_uri()), plain(code.user_code().secret()));
+        eprintln!("Open {page} in a browser, and enter this code: {user_code}");
+        if let Some(complete) = code.verification_uri_complete() {
+            eprintln!("Or open {}, and compare the code.", plain(complete.secret()));
         }
-        let tokens = self.wait(http, request, &code).await?;
+        let pause = |interval: Duration| tokio::time::sleep(interval.clamp(INTERVAL_MIN, INTERVAL_MAX));
+        let poll = client.exchange_device_access_token(&code).set_max_backoff_interval(INTERVAL_MAX);
+        let tokens = match poll.request_async(&http, pause, Some(code.expires_in().min(CODE_LIFETIME_MAX))).await {
+            Ok(tokens) => Tokens::from(tokens),
+            Err(RequestTokenError::ServerResponse(refusal))
+                if *refusal.error() == DeviceCodeErrorResponseType::ExpiredToken =>
+            {
+                bail!("nobody has entered the code in time; try again")
+            }
+            Err(error) => bail!("the token issuer has refused: {}", explain(&error, Some(code.device_code().secret()))),
+        };
         let refresh = tokens.refresh_token.as_ref().map(|token| Refresh {
             token: token.clone(),
             client_id: request.client_id.to_owned(),
@@ -122,81 +129,37 @@ impl Issuer {
         });
         Ok((tokens, refresh))
     }
-
-    async fn wait(&self, http: &Http, request: &Request<'_>, code: &DeviceCode) -> anyhow::Result<Tokens> {
-        let form = [("grant_type", DEVICE_CODE), ("device_code", &*code.secret), ("client_id", request.client_id)];
-        let mut interval = code.interval.unwrap_or(INTERVAL_S).clamp(1, INTERVAL_S_MAX);
-        let end = Instant::now() + Duration::from_secs(code.expires_in.min(CODE_S_MAX));
-        loop {
-            let expired = "nobody has entered the code in time; try again";
-            timeout_at(end, sleep(Duration::from_secs(interval))).await.context(expired)?;
-            match post(http, &self.token_endpoint, &form).await {
-                Ok(Ok(tokens)) => return Ok(tokens),
-                Ok(Err(refused)) => match &*refused.error {
-                    "authorization_pending" => {}
-                    "slow_down" => interval = (interval + INTERVAL_S).min(INTERVAL_S_MAX),
-                    "expired_token" => bail!(expired),
-                    "access_denied" => bail!("the sign-in was refused in the browser"),
-                    _ => return Err(refused.into()),
-                },
-                // RFC 8628 §3.5: after a time-out, ask less often.
-                Err(_) => interval = (interval * 2).min(INTERVAL_S_MAX),
-            }
-        }
-    }
 }
 
 impl Refresh {
     pub(super) async fn tokens(&self, http: &Http) -> anyhow::Result<Tokens> {
-        let form = [("grant_type", "refresh_token"), ("refresh_token", &self.token), ("client_id", &self.client_id)];
-        Ok(post(http, &self.token_url, &form).await??)
+        let url = TokenUrl::from_url(check_url(&self.token_url)?);
+        let client = BasicClient::new(ClientId::new(self.client_id.clone())).set_token_uri(url);
+        let token = RefreshToken::new(self.token.clone());
+        let tokens = client.exchange_refresh_token(&token).request_async(&OAuthHttp(http)).await;
+        tokens.map(Tokens::from).map_err(|error| anyhow!("{}: {}", self.token_url, explain(&error, Some(&self.token))))
     }
 
     /// Makes the refresh token useless for others (RFC 7009). Returns whether the issuer has done it.
     pub(super) async fn revoke(&self, http: &Http) -> bool {
         let Some(url) = self.revocation_url.as_deref().filter(|url| check_url(url).is_ok()) else { return false };
         let form = [("token", &*self.token), ("token_type_hint", "refresh_token"), ("client_id", &*self.client_id)];
-        let request = http.post(url).header("content-type", FORM).body(encode(&form));
+        // `oauth2` revokes only over HTTPS, even on this machine.
+        let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
+        let request = http.post(url).header("content-type", "application/x-www-form-urlencoded").body(form);
         request.send().await.is_ok_and(|response| response.status().is_success())
     }
 }
 
-const FORM: &str = "application/x-www-form-urlencoded";
-
-fn encode(form: &[(&str, &str)]) -> String {
-    // The query of a URL has the same format as a form.
-    let url = Url::parse_with_params("http://form/", form).ok();
-    url.and_then(|url| url.query().map(str::to_owned)).unwrap_or_default()
-}
-
-/// The outer error: there was no answer, or none that makes sense.
-async fn post<T: DeserializeOwned>(
-    http: &Http,
-    url: &str,
-    form: &[(&str, &str)],
-) -> anyhow::Result<Result<T, Refused>> {
-    check_url(url)?;
-    let request = http.post(url).header("content-type", FORM).header("accept", "application/json").body(encode(form));
-    let error = || format!("cannot reach the token issuer at {url}");
-    let response = request.send().await.map_err(reqwest::Error::without_url).with_context(error)?;
-    let status = response.status();
-    let text = response.text().await.with_context(error)?;
-    if status == StatusCode::OK {
-        return Ok(Ok(serde_json::from_str(&text).with_context(|| format!("{url} sent an unexpected response"))?));
-    }
-    let refused = serde_json::from_str(&text).with_context(|| format!("{url} returned {status}"))?;
-    Ok(Err(refused))
-}
-
 /// Secrets go over HTTPS only, except on this machine.
-fn check_url(text: &str) -> anyhow::Result<()> {
+fn check_url(text: &str) -> anyhow::Result<Url> {
     let url = Url::parse(text).with_context(|| format!("the token issuer's URL {text:?} is not valid"))?;
     let is_here = matches!(url.host_str(), Some("localhost" | "127.0.0.1" | "[::1]"));
     ensure!(
         url.scheme() == "https" || is_here && url.scheme() == "http",
         "the token issuer's URL {text} must begin with https"
     );
-    Ok(())
+    Ok(url)
 }
 
 #[cfg(test)]
@@ -211,10 +174,5 @@ mod tests {
         for url in ["http://login.example.com/", "ftp://127.0.0.1/", "http://127.0.0.1.example.com/", "login", ""] {
             assert!(check_url(url).is_err(), "{url}");
         }
-    }
-
-    #[test]
-    fn forms_keep_special_characters() {
-        assert_eq!(encode(&[("a", "x&y=z +"), ("b", "https://q/mcp")]), "a=x%26y%3Dz+%2B&b=https%3A%2F%2Fq%2Fmcp");
     }
 }

@@ -134,11 +134,11 @@ async fn xoauth2_reuses_its_token_and_reports_the_providers_reason() {
         sent.unwrap();
     }
     assert_eq!(seen.lock().unwrap().logins, ["XOAUTH2 user=q@example.com\x01auth=Bearer good\x01\x01"; 10]);
-    assert_eq!(*forms.lock().unwrap(), ["grant_type=client_credentials&client_id=app&client_secret=a%26b&scope=mail"]);
+    assert_eq!(*forms.lock().unwrap(), ["grant_type=client_credentials&scope=mail&client_id=app&client_secret=a%26b"]);
 
     for sent in send_many(mail.with_oauth("q@example.com".to_owned(), client("oldsecret"))).await {
         let error = sent.unwrap_err().to_string();
-        assert!(error.ends_with("401 Unauthorized: *** has expired"), "{error}");
+        assert!(error.ends_with("invalid_client: *** has expired"), "{error}");
     }
     assert_eq!(forms.lock().unwrap().len(), 2);
 }
