@@ -30,7 +30,7 @@ pub struct Claim<'a> {
     agent: Option<&'a Agent>,
     pub place: CallOrigin,
     pub process: String,
-    /// The identity id of its agent. A cluster of 0.4.0 leaves it empty.
+    /// The identity id of its agent.
     pub holder: String,
     rules: Rules,
     /// Locked during each use of the token, since a renewal ends it.
@@ -103,11 +103,9 @@ impl<'a> Claim<'a> {
     /// Returns the calls that were sent in this claim, latest first.
     async fn sent_calls(&self) -> Result<Vec<SentCall>, CallError> {
         let question = json!({ "token": self.lease.lock().await.token, "calls": true });
-        match self.gateway.cluster.read::<CurrentClaim>(self.agent, "quorate_claimed", question, SHORT_TIMEOUT).await {
-            // A node of 0.4.0 cannot list them.
-            Err(error) if error.is("invalid") => Ok(Vec::new()),
-            answer => answer?.calls.ok_or_else(|| invalid_result("quorate_claimed", &"it lists no calls")),
-        }
+        let found: CurrentClaim =
+            self.gateway.cluster.read(self.agent, "quorate_claimed", question, SHORT_TIMEOUT).await?;
+        found.calls.ok_or_else(|| invalid_result("quorate_claimed", &"it lists no calls"))
     }
 
     /// A gateway that was frozen after its permit may wake up when a person has long said that the call did not happen.

@@ -48,16 +48,13 @@ impl Gateway {
         tool: &'a Tool,
         arguments: &'a Value,
     ) -> Result<Labels<'a>, String> {
-        let places = if !definition::marks_secrets(tool) {
-            checked.secrets.clone().unwrap_or_default()
-        } else if checked.secrets.is_some() {
+        let places = if definition::marks_secrets(tool) {
             let mut question = json!({ "process": self.args.hold, "tool": tool.path(), "arguments": arguments });
             question["definition"] = definition::of(tool)?;
             let answer = self.cluster.check_call(Some(agent), question, SHORT_TIMEOUT).await;
             answer.map_err(|error| replies::sentence(&error))?.secrets.unwrap_or_default()
         } else {
-            // Below feature level 6, the cluster cannot tell which arguments are secret. The empty pointer means all.
-            vec![String::new()]
+            checked.secrets.clone().unwrap_or_default()
         };
         let mut secrets: Vec<_> =
             places.iter().filter_map(|place| arguments.pointer(place)).flat_map(texts_in).collect();

@@ -67,9 +67,7 @@ impl Gateway {
             return Ok(Status::Unavailable(COPY_REFUSAL.to_owned()));
         }
         if !has(PROFILE) {
-            return Ok(Status::Unavailable(format!(
-                "The cluster lacks the profile {PROFILE}. Upgrade it to feature level 5."
-            )));
+            return Ok(Status::Unavailable(format!("The cluster lacks the profile {PROFILE}. Check --server.")));
         }
         let Some(process) = &self.args.hold else { return Ok(Status::Ready) };
         let about = match self.cluster.check_call(None, json!({ "process": process }), SHORT_TIMEOUT).await {
