@@ -78,7 +78,7 @@ pub async fn run(worker: Arc<Worker>, mut signals: StopSignals) -> anyhow::Resul
         biased;
         () = signals.next() => Ok(()),
         result = dispatcher.dispatch(&changed) => result,
-        never = worker.server.watch(&lists, &changed) => match never {},
+        never = worker.server.watch(&lists, worker.args.connection.poll, &changed) => match never {},
     };
     dispatcher.drain(&mut signals).await;
     result

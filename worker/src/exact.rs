@@ -9,6 +9,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 
 use axum::body::{Body, Bytes, to_bytes};
 use futures_util::stream::{BoxStream, StreamExt, TryStreamExt};
@@ -29,6 +30,8 @@ use uuid::Uuid;
 use crate::transport::HttpError;
 
 pub const RESPONSE_BYTES: usize = 256 << 20;
+/// Replaces the HTTP client's time limit, which a subscription must outlast. The server ends it earlier.
+const LISTEN_TIMEOUT: Duration = Duration::from_hours(1);
 /// The marker of an exact number. It starts with the string's quote, and is random, so that no data contains it.
 static MARKER: LazyLock<String> = LazyLock::new(|| format!("\"number-{}:", Uuid::new_v4().simple()));
 
@@ -106,7 +109,7 @@ pub fn sorted(mut value: Value) -> String {
     to_string(&value)
 }
 
-/// Sends tool calls itself, and leaves all other messages to rmcp.
+/// Sends tool calls and subscriptions itself, and leaves all other messages to rmcp.
 #[derive(Clone)]
 pub struct ExactClient(pub reqwest::Client);
 
@@ -123,7 +126,7 @@ impl StreamableHttpClient for ExactClient {
         token: Option<String>,
         headers: Headers,
     ) -> Result<StreamableHttpPostResponse, HttpError> {
-        if !is_call(&message) {
+        if !is_call(&message) && !is_listen(&message) {
             return self.0.post_message(uri, message, session, token, headers).await;
         }
         let response = post(&self.0, &uri, &message, session, token, headers).await?;
@@ -156,6 +159,10 @@ pub fn is_call(message: &ClientJsonRpcMessage) -> bool {
     matches!(message, JsonRpcMessage::Request(call) if matches!(call.request, ClientRequest::CallToolRequest(_)))
 }
 
+fn is_listen(message: &ClientJsonRpcMessage) -> bool {
+    matches!(message, JsonRpcMessage::Request(call) if matches!(call.request, ClientRequest::SubscriptionsListenRequest(_)))
+}
+
 pub async fn post(
     http: &reqwest::Client,
     uri: &str,
@@ -167,6 +174,9 @@ pub async fn post(
     let mut request = http.post(uri).header(CONTENT_TYPE, JSON_MIME_TYPE).body(to_string(message));
     request = request.header(ACCEPT, format!("{EVENT_STREAM_MIME_TYPE}, {JSON_MIME_TYPE}"));
     request = request.headers(headers.into_iter().collect());
+    if is_listen(message) {
+        request = request.timeout(LISTEN_TIMEOUT);
+    }
     if let Some(token) = token {
         request = request.bearer_auth(token);
     }

@@ -317,7 +317,7 @@ impl<'a> Lease<'a> {
         };
         tokio::select! {
             reason = lost => reason,
-            never = server.watch(&uris, &changed) => match never {},
+            never = server.watch(&uris, self.worker.args.connection.poll, &changed) => match never {},
         }
     }
 }
@@ -340,7 +340,7 @@ impl Holder for Lease<'_> {
             arguments["token"] = current.token.as_str().into();
             arguments["requestId"] = request_id(&self.ready.run_id).into();
             loop {
-                match self.worker.server.call_exactly(tool, &arguments, limit.unwrap_or(CALL_TIMEOUT)).await {
+                match self.worker.server.call_exactly(None, tool, &arguments, limit.unwrap_or(CALL_TIMEOUT)).await {
                     Err(CallError::Unavailable(_))
                         if limit.is_none() && start.elapsed() < self.worker.description.lease() =>
                     {
@@ -366,7 +366,7 @@ impl Holder for Lease<'_> {
     fn read(&self, tool: &'static str) -> BoxFuture<'_, Result<Value, CallError>> {
         Box::pin(async move {
             let current = self.grant().await?;
-            self.worker.server.call_exactly(tool, &json!({ "token": current.token }), CALL_TIMEOUT).await
+            self.worker.server.call_exactly(None, tool, &json!({ "token": current.token }), CALL_TIMEOUT).await
         })
     }
 }

@@ -5,7 +5,8 @@
 //! the protocol. `tools` makes and records their calls. `verdict` says what follows a failed try, and `breaker` stops the claims of a broken worker.
 //! `making` makes approved actions without them. `backtest` does the work of a past claim again, without a server.
 //!
-//! `gateway` is `quorate gateway`, which makes the calls of other agents with the same `tools`.
+//! `gateway` is `quorate gateway`, which makes the calls of other agents with the same `tools`. `server` is the MCP client of both,
+//! and of the commands.
 
 mod agentd;
 mod answer;
@@ -51,6 +52,7 @@ pub use args::Args;
 pub use backtest::{OldStep, Tester, TesterArgs, TrialResult};
 pub use gateway::{Gateway, GatewayAcceptArgs, GatewayArgs, GatewayInitArgs, GatewayLoginArgs};
 pub use script::{ActionsArgs, CallArgs, actions, call};
+pub use server::{Attempt, CallError, Changes, Server, request_id, tool_data};
 pub use task::EarlierFile;
 pub use tools::schema::correction_mismatch;
 pub use tools::{Replay, Replayed};

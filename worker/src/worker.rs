@@ -20,7 +20,7 @@ use crate::metrics::Metrics;
 use crate::model::Model;
 use crate::rate::{StartPermit, StartRateLimiter};
 use crate::script::Script;
-use crate::server::{CALL_TIMEOUT, COPY_PROFILE, COPY_REFUSAL, CallError, Server, TOOLS_PROFILE};
+use crate::server::{CALL_TIMEOUT, COPY_PROFILE, COPY_REFUSAL, CallError, Role, Server, TOOLS_PROFILE, own_profiles};
 use crate::tools::{Holder, Journal, Rules, Toolbox};
 use crate::transport;
 use crate::views::{self, RawFields};
@@ -120,7 +120,9 @@ impl Worker {
         let agentd = Agentd::new(&args.agentd, &work_dir, &toolbox).await?;
         let model = Model::new(&args.model, &http, toolbox.clone(), metrics.model_tokens.clone()).await?;
         let records_calls = script.is_some() || model.is_some() || args.model.mcp_config.is_some();
-        let server = Server::new(&args.connection, records_calls, http, metrics.failed_calls.clone()).await?;
+        let profiles = records_calls.then(|| own_profiles(&args.connection));
+        let server = Server::new(Role::Worker, &args.connection, profiles, http, metrics.failed_calls.clone())?;
+        server.credentials.token().await?;
         let description = describe(&server, args.once).await?;
         if description.profiles.iter().any(|profile| profile == COPY_PROFILE) && !args.connection.allow_copy {
             bail!(COPY_REFUSAL);

@@ -10,13 +10,13 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
-use super::cluster::{Agent, SHORT_TIMEOUT};
+use super::cluster::Agent;
 use super::pool::Slot;
 use super::sessions::Session;
 use super::{Gateway, stored_answer};
 use crate::answer::Failure;
 use crate::replies;
-use crate::server::{CALL_TIMEOUT, CallError, invalid_result, request_id};
+use crate::server::{CALL_TIMEOUT, CallError, SHORT_TIMEOUT, invalid_result, request_id};
 use crate::tools::{CallOrigin, CallResult, Caller, Holder, Journal, OpenAction, Outcome, Request, Rules, Tool};
 
 /// How long the gateway tries to record the beginning or the outcome of a call. Without the outcome, a person has to find it out.
@@ -50,7 +50,7 @@ struct Lease {
 
 async fn look_up(gateway: &Gateway, agent: Option<&Agent>, token: &str) -> Result<(CurrentClaim, Lease), CallError> {
     let (asked_at, limit) = (Instant::now(), if agent.is_some() { SHORT_TIMEOUT } else { CALL_TIMEOUT });
-    let found: CurrentClaim = gateway.cluster.read(agent, "quorate_claimed", json!({ "token": token }), limit).await?;
+    let found: CurrentClaim = gateway.read_cluster(agent, "quorate_claimed", json!({ "token": token }), limit).await?;
     let ends = asked_at + Duration::from_millis(found.lease_left_ms);
     Ok((found, Lease { token: token.to_owned(), ends, checked_at: asked_at }))
 }
@@ -104,7 +104,7 @@ impl<'a> Claim<'a> {
     async fn sent_calls(&self) -> Result<Vec<SentCall>, CallError> {
         let question = json!({ "token": self.lease.lock().await.token, "calls": true });
         let found: CurrentClaim =
-            self.gateway.cluster.read(self.agent, "quorate_claimed", question, SHORT_TIMEOUT).await?;
+            self.gateway.read_cluster(self.agent, "quorate_claimed", question, SHORT_TIMEOUT).await?;
         found.calls.ok_or_else(|| invalid_result("quorate_claimed", &"it lists no calls"))
     }
 
@@ -172,7 +172,7 @@ impl<'a> Claim<'a> {
         if let Some(progress) = progress {
             arguments["progress"] = progress.into();
         }
-        let renewed: Renewal = self.gateway.cluster.read(None, "renew", arguments, CALL_TIMEOUT).await?;
+        let renewed: Renewal = self.gateway.read_cluster(None, "renew", arguments, CALL_TIMEOUT).await?;
         lease.token = renewed.token;
         *lease = look_up(self.gateway, None, &lease.token).await?.1;
         Ok(())
@@ -197,14 +197,14 @@ impl Holder for Claim<'_> {
             arguments["token"] = lease.token.as_str().into();
             let session = self.session.lock().await.as_ref().map_or_default(|id| format!(":{id}"));
             arguments["requestId"] = (request_id(&self.place.run) + &session).into();
-            self.gateway.cluster.call(self.agent, tool, arguments, limit.unwrap_or(RECORD_TIMEOUT)).await
+            self.gateway.call_cluster(self.agent, tool, arguments, limit.unwrap_or(RECORD_TIMEOUT)).await
         })
     }
 
     fn read(&self, tool: &'static str) -> BoxFuture<'_, Result<Value, CallError>> {
         Box::pin(async move {
             let lease = self.lease.lock().await;
-            self.gateway.cluster.call(self.agent, tool, json!({ "token": lease.token }), CALL_TIMEOUT).await
+            self.gateway.call_cluster(self.agent, tool, json!({ "token": lease.token }), CALL_TIMEOUT).await
         })
     }
 }

@@ -7,10 +7,11 @@ use rmcp::model::{
 use serde_json::{Map, Value, json};
 
 use super::Gateway;
-use super::cluster::{Agent, SHORT_TIMEOUT};
+use super::cluster::Agent;
 use super::pool::Slot;
 use super::tools::LIST_TTL_MS;
 use crate::replies;
+use crate::server::SHORT_TIMEOUT;
 use crate::tools::{Content, Tool};
 
 /// The URI schemes of the cluster's resources, for which no tool server may answer.
@@ -99,7 +100,7 @@ impl Gateway {
     }
 
     pub(super) async fn read_resource(&self, agent: &Agent, uri: &str) -> Result<ReadResourceResult, ErrorData> {
-        let about = self.cluster.check_call(Some(agent), json!({ "process": self.args.hold }), SHORT_TIMEOUT);
+        let about = self.check_call(Some(agent), json!({ "process": self.args.hold }), SHORT_TIMEOUT);
         let about = about.await.map_err(|error| ErrorData::internal_error(replies::sentence(&error), None))?;
         let linked = self.links.server_of(&about.agent, uri);
         let server = match (linked.as_deref(), &self.servers_of_resource(uri)[..]) {
@@ -164,7 +165,7 @@ impl Gateway {
         let tool =
             Tool { server: server.to_owned(), definition: Definition::new(name, "", Map::new()), destination: None };
         let question = json!({ "process": self.args.hold, "tool": tool.path(), "arguments": {} });
-        let checked = self.cluster.check_call(Some(agent), question, SHORT_TIMEOUT).await;
+        let checked = self.check_call(Some(agent), question, SHORT_TIMEOUT).await;
         let checked = checked.map_err(|error| refusal(replies::sentence(&error)))?;
         if checked.rule.as_str().is_some_and(|rule| rule != "read") {
             return Err(refusal(format!("The bindings do not let {} pass as a read.", tool.path())));

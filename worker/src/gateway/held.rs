@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::cluster::{Agent, SHORT_TIMEOUT};
+use super::cluster::Agent;
 use super::held_call::{HeldCall, Repeat, State};
 use super::holding::{HoldAttempt, refusal};
 use super::pool::Slot;
@@ -21,7 +21,7 @@ use super::sessions::Session;
 use super::{ANSWER_TIMEOUT, Gateway, progress, tasks};
 use crate::exact;
 use crate::replies;
-use crate::server::CallError;
+use crate::server::{CallError, SHORT_TIMEOUT};
 use crate::tools::{Outcome, Tool, ValidationPurpose, key_argument, schema};
 use crate::views;
 
@@ -76,7 +76,7 @@ impl Gateway {
         };
         let question = json!({ "process": process, "tool": path, "arguments": arguments });
         let limit = if tool.says_it_reads() { READ_CHECK_TIMEOUT } else { ANSWER_TIMEOUT };
-        let checked = match self.cluster.check_call(Some(agent), question, limit).await {
+        let checked = match self.check_call(Some(agent), question, limit).await {
             Ok(checked) => checked,
             Err(error) => {
                 return refuse(&format!("The process {process} does not take it: {}", replies::sentence(&error)));
@@ -212,7 +212,7 @@ impl Gateway {
     /// Finds the held call with an id that an agent names. Also returns the start of its page's URL.
     pub(super) async fn find_call(&self, agent: &Agent, id: &str) -> Result<(HeldCall, String), CallError> {
         let process = self.args.hold.as_deref().unwrap_or_default();
-        let about = self.cluster.check_call(Some(agent), json!({ "process": process }), SHORT_TIMEOUT);
+        let about = self.check_call(Some(agent), json!({ "process": process }), SHORT_TIMEOUT);
         let unknown = "There is no pending call with this id. Use the id in the answer “Not done yet”.";
         match tokio::try_join!(Box::pin(self.held_call(agent, id)), Box::pin(about)) {
             Ok((call, about)) if call.process() == process => Ok((call, about.runs_url)),
@@ -223,7 +223,7 @@ impl Gateway {
 
     pub(super) async fn held_call(&self, agent: &Agent, id: &str) -> Result<HeldCall, CallError> {
         let mut call =
-            HeldCall::new(self.cluster.read(Some(agent), "get_run", json!({ "runId": id }), SHORT_TIMEOUT).await?);
+            HeldCall::new(self.read_cluster(Some(agent), "get_run", json!({ "runId": id }), SHORT_TIMEOUT).await?);
         if call.has_problem() || call.has_decision() {
             call.set_actions(&self.actions_of(agent, id).await?);
         }
@@ -231,8 +231,7 @@ impl Gateway {
     }
 
     async fn actions_of(&self, agent: &Agent, id: &str) -> Result<Actions, CallError> {
-        let read = ("resources/read", &json!({ "uri": format!("actions://{id}") }));
-        let found = self.cluster.request(Some(agent), read, None, SHORT_TIMEOUT).await?;
+        let found = self.request(agent, "resources/read", &json!({ "uri": format!("actions://{id}") }), None).await?;
         Ok(views::lenient(&exact::parse(found["contents"][0]["text"].as_str().unwrap_or_default()).unwrap_or_default()))
     }
 

@@ -9,9 +9,9 @@ use quorate_views::server::ListAnswer;
 use serde_json::{Value, json};
 
 use super::Gateway;
-use super::cluster::{Agent, SHORT_TIMEOUT};
+use super::cluster::Agent;
 use super::held_call::{NOT_MADE, Order, REFUSED};
-use crate::server::{CallError, invalid_result};
+use crate::server::{CallError, SHORT_TIMEOUT, invalid_result};
 use crate::views;
 
 /// The size of the first page of calls. Most searches end within it.
@@ -81,7 +81,7 @@ impl History<'_> {
         if let Some(cursor) = cursor {
             filter["cursor"] = cursor.into();
         }
-        let page = self.gateway.cluster.call(self.reader, "list_runs", filter, SHORT_TIMEOUT).await?;
+        let page = self.gateway.call_cluster(self.reader, "list_runs", filter, SHORT_TIMEOUT).await?;
         let ListAnswer { items, next_cursor } =
             views::strict(&page).map_err(|error| invalid_result("list_runs", &error))?;
         Ok(Page { items: items.into_iter().map(Listed::new).collect(), next_cursor })

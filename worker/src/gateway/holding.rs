@@ -18,13 +18,13 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::Gateway;
-use super::cluster::{Agent, SHORT_TIMEOUT};
+use super::cluster::Agent;
 use super::held::digest;
 use super::held_call::{DONE, HeldCall, Repeat, SECOND_TIME, State};
 use super::history::{History, Listed};
 use super::session_log::SessionLog;
 use super::sessions::Session;
-use crate::server::CallError;
+use crate::server::{CallError, SHORT_TIMEOUT};
 use crate::tools::Tool;
 use crate::views;
 
@@ -162,7 +162,7 @@ impl HoldAttempt<'_> {
     }
 
     async fn call<T: Lenient>(&self, tool: &str, arguments: Value) -> Result<T, CallError> {
-        self.gateway.cluster.read(Some(self.agent), tool, arguments, SHORT_TIMEOUT).await
+        self.gateway.read_cluster(Some(self.agent), tool, arguments, SHORT_TIMEOUT).await
     }
 
     async fn last(&self) -> Result<Option<HeldCall>, CallError> {

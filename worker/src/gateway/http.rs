@@ -21,13 +21,14 @@ use serde_json::{Value, json};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
-use super::cluster::{Agent, Denial, METADATA, SHORT_TIMEOUT};
+use super::cluster::Agent;
 use super::progress::AcceptsEvents;
 use super::tools::{Handler, lists_steps};
 use super::{Gateway, instructions};
 use crate::exact;
 use crate::log::shorten;
 use crate::replies;
+use crate::server::{Denial, METADATA, SHORT_TIMEOUT};
 
 /// Maximum size of a request body. An upload of 10 MiB fits.
 const BODY_BYTES_MAX: usize = 16 << 20;
@@ -154,7 +155,7 @@ async fn mcp(State(endpoint): State<Arc<Endpoint>>, request: Request) -> Respons
         Ok((body, _permit)) => Box::pin(endpoint.answer(&agent, parts, body)).await,
         Err(response) => response,
     };
-    agent.denial.get().map_or(response, |denial| endpoint.deny(denial, query))
+    agent.bearer.denial.get().map_or(response, |denial| endpoint.deny(denial, query))
 }
 
 impl Endpoint {
@@ -166,8 +167,8 @@ impl Endpoint {
             return Err(too_large());
         }
         let mut permit = None;
-        if bytes > SMALL_BODY_BYTES || agent.authorization.is_empty() {
-            let checked = self.gateway.cluster.call(Some(agent), "describe", json!({}), SHORT_TIMEOUT).await;
+        if bytes > SMALL_BODY_BYTES || agent.bearer.authorization.is_empty() {
+            let checked = self.gateway.call_cluster(Some(agent), "describe", json!({}), SHORT_TIMEOUT).await;
             checked.map_err(|error| unavailable(&error.to_string()))?;
             let memory = self.large_bodies.acquire_many(u32::try_from(bytes >> 10).unwrap_or(u32::MAX));
             let memory = timeout(SHORT_TIMEOUT, memory).await.ok().and_then(Result::ok);
@@ -265,7 +266,7 @@ impl Endpoint {
                 .map(|(name, value)| (name.clone(), value.clone()))
                 .collect()
         };
-        let answer = match self.gateway.cluster.forward(agent, &passed(&parts.headers), None, body).await {
+        let answer = match self.gateway.cluster.forward(&agent.bearer, &passed(&parts.headers), body).await {
             Ok(answer) => answer,
             Err(error) => return unavailable(&format!("the cluster does not answer: {}", error.root_cause())),
         };

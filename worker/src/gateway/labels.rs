@@ -6,8 +6,9 @@ use quorate_views::call_reply::CheckedCall;
 use serde_json::{Map, Value, json};
 
 use super::Gateway;
-use super::cluster::{Agent, SHORT_TIMEOUT};
+use super::cluster::Agent;
 use crate::log::shorten;
+use crate::server::SHORT_TIMEOUT;
 use crate::tools::{Tool, definition};
 use crate::{exact, replies};
 
@@ -51,7 +52,7 @@ impl Gateway {
         let places = if definition::marks_secrets(tool) {
             let mut question = json!({ "process": self.args.hold, "tool": tool.path(), "arguments": arguments });
             question["definition"] = definition::of(tool)?;
-            let answer = self.cluster.check_call(Some(agent), question, SHORT_TIMEOUT).await;
+            let answer = self.check_call(Some(agent), question, SHORT_TIMEOUT).await;
             answer.map_err(|error| replies::sentence(&error))?.secrets.unwrap_or_default()
         } else {
             checked.secrets.clone().unwrap_or_default()

@@ -57,7 +57,6 @@ use uuid::Uuid;
 use self::accepted::AcceptedTools;
 use self::admission::Admission;
 pub use self::args::GatewayArgs;
-use self::cluster::Cluster;
 use self::failures::FailureCache;
 use self::links::Links;
 pub use self::login::GatewayLoginArgs;
@@ -66,7 +65,7 @@ use self::pool::Pool;
 pub use self::setup::{GatewayAcceptArgs, GatewayInitArgs};
 use self::status::Status;
 use crate::log::log;
-use crate::server::COPY_REFUSAL;
+use crate::server::{COPY_REFUSAL, Role, Server, own_profiles};
 use crate::tools::{Toolbox, matches_any, schema};
 
 /// After this time, an agent is told that its call is not done yet. The promise is three seconds.
@@ -78,7 +77,7 @@ pub struct Gateway {
     args: GatewayArgs,
     /// The gateway's public URL, without `/mcp`.
     public_url: String,
-    cluster: Cluster,
+    cluster: Server,
     accepted: AcceptedTools,
     toolbox: Arc<Toolbox>,
     pool: Pool,
@@ -106,7 +105,13 @@ impl Gateway {
         let metrics = Arc::new(Metrics::new());
         let gateway = Arc::new(Self {
             public_url: public_url.trim_end_matches('/').to_owned(),
-            cluster: Cluster::new(&args.connection, metrics.cluster_failures.clone())?,
+            cluster: Server::new(
+                Role::Gateway,
+                &args.connection,
+                Some(own_profiles(&args.connection)),
+                crate::transport::http(args.connection.ca_file.as_deref())?,
+                metrics.cluster_failures.clone(),
+            )?,
             pool: Pool::start(&toolbox, &accepted, args.max_calls, &metrics),
             admission: Admission::default(),
             failures: FailureCache::default(),

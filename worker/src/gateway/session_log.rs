@@ -8,11 +8,11 @@ use agentprocess::json::Object;
 use quorate_views::held_call::HeldCallInputs;
 use serde_json::{Value, json};
 
-use super::cluster::{Agent, SHORT_TIMEOUT};
+use super::cluster::Agent;
 use super::history::{History, Listed};
 use super::sessions::Session;
 use super::{Gateway, held};
-use crate::server::{CallError, request_id};
+use crate::server::{CallError, SHORT_TIMEOUT, request_id};
 use crate::views;
 
 /// The digest of a call has only hexadecimal digits.
@@ -61,6 +61,6 @@ impl SessionLog<'_> {
             ..HeldCallInputs::default()
         });
         let start = json!({ "process": gateway.args.hold, "inputs": inputs, "requestId": request_id("session") });
-        gateway.cluster.call(Some(agent), "start_run", start, SHORT_TIMEOUT).await.map(drop)
+        gateway.call_cluster(Some(agent), "start_run", start, SHORT_TIMEOUT).await.map(drop)
     }
 }

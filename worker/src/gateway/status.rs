@@ -13,12 +13,11 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::Gateway;
-use super::cluster::SHORT_TIMEOUT;
 use super::held::has_sessions;
 use super::held_call::{MAKE, PROPOSE};
 use crate::log::log;
 use crate::metrics::CONTENT_TYPE;
-use crate::server::{COPY_PROFILE, COPY_REFUSAL, CallError};
+use crate::server::{COPY_PROFILE, COPY_REFUSAL, CallError, SHORT_TIMEOUT};
 
 const PROFILE: &str = "quorate-gateway-1";
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -61,7 +60,7 @@ impl Gateway {
     }
 
     async fn ask_cluster(&self) -> Result<Status, CallError> {
-        let described: DescribeAnswer = self.cluster.read(None, "describe", json!({}), SHORT_TIMEOUT).await?;
+        let described: DescribeAnswer = self.read_cluster(None, "describe", json!({}), SHORT_TIMEOUT).await?;
         let has = |name: &str| described.profiles.iter().any(|profile| profile == name);
         if has(COPY_PROFILE) && !self.args.connection.allow_copy {
             return Ok(Status::Unavailable(COPY_REFUSAL.to_owned()));
@@ -70,7 +69,7 @@ impl Gateway {
             return Ok(Status::Unavailable(format!("The cluster lacks the profile {PROFILE}. Check --server.")));
         }
         let Some(process) = &self.args.hold else { return Ok(Status::Ready) };
-        let about = match self.cluster.check_call(None, json!({ "process": process }), SHORT_TIMEOUT).await {
+        let about = match self.check_call(None, json!({ "process": process }), SHORT_TIMEOUT).await {
             Err(error) if error.is("not_found") => {
                 return Ok(Status::CannotHold(format!(
                     "--hold {process}: No such process. Publish it: quorate process apply {process}"
@@ -93,7 +92,7 @@ impl Gateway {
         if servers.is_empty() {
             return;
         }
-        let about = self.cluster.check_call(None, json!({ "process": process }), SHORT_TIMEOUT).await;
+        let about = self.check_call(None, json!({ "process": process }), SHORT_TIMEOUT).await;
         if about.is_ok_and(|about| !has_sessions(&about)) {
             log!(
                 "Warning: all agents share the state of {servers}, and a pending call can be executed in another session. Add the optional \

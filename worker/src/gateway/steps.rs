@@ -54,7 +54,7 @@ impl Gateway {
                 let arguments = json!({
                     "processes": [process], "steps": [PROPOSE, MAKE], "waitSeconds": TAKE_WAIT_S, "requestId": request_id("take"),
                 });
-                match self.cluster.call(None, "quorate_take", arguments, TAKE_TIMEOUT).await {
+                match self.call_cluster(None, "quorate_take", arguments, TAKE_TIMEOUT).await {
                     Ok(mut answer) if answer[TakeAnswer::CLAIM].is_object() => {
                         let (gateway, taken) = (self.clone(), answer[TakeAnswer::CLAIM].take());
                         self.calls.spawn(async move {
@@ -87,7 +87,7 @@ impl Gateway {
                         continue;
                     }
                     let step = json!({ "runId": call.run.id, "stepId": MAKE, "requestId": request_id(&call.run.id) });
-                    if let Ok(taken) = self.cluster.call(None, "claim", step, CALL_TIMEOUT).await {
+                    if let Ok(taken) = self.call_cluster(None, "claim", step, CALL_TIMEOUT).await {
                         claimed_at.insert(call.run.id, Instant::now());
                         let gateway = self.clone();
                         self.calls.spawn(async move { Box::pin(gateway.do_step(&taken)).await });
@@ -172,7 +172,7 @@ impl Step<'_> {
 
     /// Proposes the call, or returns why not.
     async fn refusal(&self, agent: &str, path: &str) -> Result<Option<String>, Failure> {
-        let run = self.gateway.cluster.read::<RunAnswer>(
+        let run = self.gateway.read_cluster::<RunAnswer>(
             None,
             "get_run",
             json!({ "runId": self.claim.place.run }),

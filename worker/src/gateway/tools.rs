@@ -16,12 +16,13 @@ use rmcp::{RoleServer, ServerHandler};
 use serde_json::{Map, Value, json};
 use tokio::time::timeout;
 
-use super::cluster::{Agent, SHORT_TIMEOUT};
+use super::cluster::Agent;
 use super::held::CallOptions;
 use super::in_claim::STILL_MAKING;
 use super::portable::make_portable;
 use super::{ANSWER_TIMEOUT, Gateway, progress, tasks};
 use crate::replies;
+use crate::server::SHORT_TIMEOUT;
 use crate::tools::Tool;
 
 const CLAIM: &str = "quorate_claim";
@@ -193,11 +194,7 @@ impl ServerHandler for Handler {
         let (agent, query) = sender(&context)?;
         let has_steps = lists_steps(query);
         // This also checks the token.
-        let listed = self
-            .0
-            .cluster
-            .request(Some(&agent), ("tools/list", &json!({})), query.filter(|_| has_steps), SHORT_TIMEOUT)
-            .await;
+        let listed = self.0.request(&agent, "tools/list", &json!({}), query.filter(|_| has_steps)).await;
         let mut listed = listed.map_err(|error| ErrorData::internal_error(error.to_string(), None))?;
         let mut tools: Vec<Definition> = serde_json::from_value(listed["tools"].take()).unwrap_or_default();
         tools.retain(|_| has_steps);
@@ -212,7 +209,7 @@ impl ServerHandler for Handler {
     ) -> Result<ListPromptsResult, ErrorData> {
         let (agent, _) = sender(&context)?;
         // This checks the token.
-        let checked = self.0.cluster.call(Some(&agent), "describe", json!({}), SHORT_TIMEOUT).await;
+        let checked = self.0.call_cluster(Some(&agent), "describe", json!({}), SHORT_TIMEOUT).await;
         checked.map_err(|error| ErrorData::internal_error(error.to_string(), None))?;
         Ok(ListPromptsResult::with_all_items(self.0.prompts())
             .with_ttl_ms(LIST_TTL_MS)

@@ -172,7 +172,7 @@ impl CallSequencer<'_> {
     }
 
     async fn read(&self, id: &str) -> Result<HeldCall, CallError> {
-        self.gateway.held_call(&self.gateway.cluster.own_agent().await?, id).await
+        self.gateway.held_call(&self.gateway.own_agent().await?, id).await
     }
 
     fn has_same_server(&self, tool: &str) -> bool {
@@ -202,7 +202,7 @@ impl CallSequencer<'_> {
 
         let returned = self.taken.handoff.as_ref().and_then(|handoff| handoff.returned.as_ref());
         let decided_at = returned.map_or(own.order().started_at, |returned| &returned.at);
-        let reader = self.gateway.cluster.own_agent().await?;
+        let reader = self.gateway.own_agent().await?;
         let mut unsuccessful = None;
         // A call that is done has passed this check, so the failures before it are accepted.
         let mut is_accepted = false;

@@ -10,12 +10,12 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::Gateway;
-use super::cluster::{Agent, SHORT_TIMEOUT};
+use super::cluster::Agent;
 use super::held_call::{Repeat, State};
 use super::history::{History, OPEN_STATES};
 use crate::log::log;
 use crate::replies;
-use crate::server::{CallError, request_id};
+use crate::server::{CallError, SHORT_TIMEOUT, request_id};
 
 pub const EXPIRED: &str = "The call has expired.";
 const WITHDRAWN: &str = "The agent has withdrawn the call.";
@@ -26,7 +26,7 @@ impl Gateway {
     /// Cancels a run in the name of the agent, or else of the gateway.
     pub(super) async fn cancel_run(&self, agent: Option<&Agent>, id: &str, reason: &str) -> Result<(), CallError> {
         let arguments = json!({ "runId": id, "reason": reason, "requestId": request_id(id) });
-        self.cluster.call(agent, "cancel", arguments, SHORT_TIMEOUT).await.map(drop)
+        self.call_cluster(agent, "cancel", arguments, SHORT_TIMEOUT).await.map(drop)
     }
 
     /// Returns why the cluster has refused it.

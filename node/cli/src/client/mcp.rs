@@ -1,29 +1,21 @@
 //! Client of the tools, as any program uses them over MCP.
 
-use std::time::{Duration, Instant};
-
 use agentprocess::json::Object;
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow};
 use quorate_http::http::bearer::{PROFILES_HEADER, SEEN_HEADER};
 use quorate_model::admin::ErrorBody;
-use quorate_views::envelope::EnvelopeView;
 use quorate_views::server::ListAnswer;
-use reqwest::{Client as Http, RequestBuilder, Response, StatusCode};
-use serde::Deserialize;
+use quorate_worker::{Attempt, CallError, Changes, Server, request_id, tool_data};
+use reqwest::Client as Http;
+use reqwest::header::HeaderMap;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
+use super::REPEAT_TIMEOUT;
 use super::connection::{Token, cannot_reach};
-use super::{REPEAT_INTERVAL, REPEAT_TIMEOUT, other_error};
 use crate::output::print_error_body;
 
-/// The MCP revision with subscriptions.
-const REVISION: &str = "2026-07-28";
-/// The server ends a subscription earlier.
-const LISTEN_TIMEOUT: Duration = Duration::from_hours(1);
-const RESOURCE_NOT_FOUND: i64 = -32002;
 const PAGE_ITEMS_MAX: u64 = 100;
-const LINE_BYTES_MAX: usize = 1 << 20;
 
 pub struct Mcp {
     pub url: String,
@@ -62,61 +54,25 @@ impl Page {
     }
 }
 
-#[derive(Deserialize)]
-struct Answer {
-    result: Option<CallResult>,
-    error: Option<RpcError>,
-}
-
-#[derive(Deserialize)]
-struct RpcError {
-    message: String,
-}
-
-#[derive(Deserialize)]
-struct CallResult {
-    #[serde(rename = "structuredContent")]
-    envelope: EnvelopeView<Box<RawValue>>,
-}
-
 impl Mcp {
     /// Calls a tool, and returns `data` as the server sent it. Repeats the call while its outcome is unknown: a change needs a
     /// `requestId`, so that it takes effect once.
     pub async fn call(&self, tool: &str, arguments: Object) -> anyhow::Result<Box<RawValue>> {
-        let (mut call, mut params) = (Object::new(), Object::new());
+        let mut params = Object::new();
         params.set("name", tool).set("arguments", arguments);
-        call.set("jsonrpc", "2.0").set("id", 1_u64).set("method", "tools/call").set("params", params);
-        let (body, start, mut sent) = (call.to_string(), Instant::now(), false);
-        loop {
-            let answer = super::answer(self.post(&body).await?).await;
-            let is_known = match &answer {
-                Ok((status, text)) => {
-                    !matches!(*status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS)
-                        && !is_retry(text)
-                }
-                Err(error) => error.is_connect() && !sent,
-            };
-            if is_known || start.elapsed() > REPEAT_TIMEOUT {
-                let (status, text) = answer.map_err(|error| cannot_reach(&self.url, error))?;
-                return self.read(status, &text);
-            }
-            sent = true;
-            tokio::time::sleep(REPEAT_INTERVAL).await;
-        }
+        let result = self.request("tools/call", &params).await?;
+        result.and_then(|result| tool_data(&result)).map_err(|error| self.explain(error))
     }
 
     /// The JSON text of a resource. `None` if the server has no such resource.
     pub async fn resource(&self, uri: &str) -> anyhow::Result<Option<String>> {
-        let call =
-            serde_json::json!({ "jsonrpc": "2.0", "id": 1, "method": "resources/read", "params": { "uri": uri } });
-        let answer = super::answer(self.post(&call.to_string()).await?).await;
-        let (status, body) = answer.map_err(|error| cannot_reach(&self.url, error))?;
-        let answer: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
-        match answer["result"]["contents"][0]["text"].as_str() {
-            Some(text) => Ok(Some(text.to_owned())),
-            None if answer["error"]["code"] == RESOURCE_NOT_FOUND => Ok(None),
-            None => bail!("{} did not return {uri} ({status}); try again", self.url),
-        }
+        let mut params = Object::new();
+        params.set("uri", uri);
+        let result: serde_json::Value = match self.request("resources/read", &params).await? {
+            Err(error) if error.is("not_found") => return Ok(None),
+            result => read(&result.with_context(|| format!("{} did not return {uri}; try again", self.url))?)?,
+        };
+        Ok(result["contents"][0]["text"].as_str().map(str::to_owned))
     }
 
     /// Fetches at most `limit` items of a list.
@@ -139,9 +95,7 @@ impl Mcp {
 
     /// Calls a tool that changes something, for `run` if it exists already.
     pub async fn change(&self, run: Option<&str>, tool: &str, mut arguments: Object) -> anyhow::Result<Box<RawValue>> {
-        // With the run's id first, the call needs no other shard.
-        let run = run.map_or_default(|run| format!("{run}:"));
-        arguments.set("requestId", format!("{run}{}", uuid::Uuid::new_v4()));
+        arguments.set("requestId", run.map_or_else(|| uuid::Uuid::new_v4().to_string(), request_id));
         self.call(tool, arguments).await
     }
 
@@ -155,89 +109,40 @@ impl Mcp {
         Ok(())
     }
 
-    async fn post(&self, body: &str) -> anyhow::Result<RequestBuilder> {
-        let request = self.http.post(&self.url).bearer_auth(self.token.text(&self.http).await?);
-        let mut request = request.header("content-type", "application/json").header(PROFILES_HEADER, &self.profile);
-        if let Some(seen) = &self.seen {
-            request = request.header(SEEN_HEADER, seen);
-        }
-        Ok(request.header("accept", "application/json, text/event-stream").body(body.to_owned()))
-    }
-
-    fn read(&self, status: StatusCode, text: &str) -> anyhow::Result<Box<RawValue>> {
-        if status == StatusCode::UNAUTHORIZED {
-            let server = self.url.trim_end_matches("/mcp");
-            bail!("the access token is not valid{}; sign in again: quorate login {server}", other_error(status, text));
-        }
-        let Ok(answer) = serde_json::from_str::<Answer>(text) else {
-            bail!("{} returned {status}{}", self.url, other_error(status, text));
-        };
-        let envelope = match (answer.result, answer.error) {
-            (Some(result), _) => result.envelope,
-            (None, error) => bail!("{} refused the call: {}", self.url, error.map_or_else(String::new, |e| e.message)),
-        };
-        match envelope {
-            EnvelopeView { data: Some(data), .. } => Ok(data),
-            EnvelopeView { error: Some(error), .. } => {
-                Err(print_error_body(&ErrorBody { error: error.into() }, self.json))
-            }
-            EnvelopeView { .. } => bail!("unexpected response; do the server and this command have the same version?"),
-        }
-    }
-
     /// Tells when a resource has changed. Returns once the server listens: read the resource then.
     pub async fn listen(&self, uri: &str) -> anyhow::Result<Changes> {
-        let params = serde_json::json!({
-            "_meta": {
-                "io.modelcontextprotocol/protocolVersion": REVISION,
-                "io.modelcontextprotocol/clientCapabilities": {},
-            },
-            "notifications": { "resourceSubscriptions": [uri] },
-        });
-        let method = "subscriptions/listen";
-        let body = serde_json::json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": params }).to_string();
-        let request = self.post(&body).await?.header("mcp-protocol-version", REVISION).header("mcp-method", method);
-        let acknowledged = async {
-            let response = request.timeout(LISTEN_TIMEOUT).send().await?.error_for_status()?;
-            let mut changes = Changes { response, rest: Vec::new() };
-            anyhow::ensure!(changes.next().await, "the server does not listen");
-            Ok(changes)
-        };
-        tokio::time::timeout(super::TIMEOUT, acknowledged).await.context("the server does not answer")?
+        Box::pin(self.server().await?.subscribe(&[uri.to_owned()])).await?.context("the server does not listen")
     }
-}
 
-/// An open stream of notices.
-pub struct Changes {
-    response: Response,
-    /// Received bytes without a complete line.
-    rest: Vec<u8>,
-}
+    async fn request(&self, method: &str, params: &Object) -> Attempt {
+        let (server, params) = (self.server().await?, params.to_string());
+        Box::pin(server.request(None, (method, &params), None, REPEAT_TIMEOUT)).await.or_else(|error| {
+            match error.downcast::<reqwest::Error>() {
+                Ok(error) => Err(cannot_reach(&self.url, error)),
+                Err(error) => error.downcast::<CallError>().map(Err).map_err(|error| anyhow!("{error}")),
+            }
+        })
+    }
 
-impl Changes {
-    /// Waits for the next notice. `false`: the stream has ended.
-    pub async fn next(&mut self) -> bool {
-        loop {
-            if let Some(end) = self.rest.iter().position(|byte| *byte == b'\n') {
-                let line: Vec<u8> = self.rest.drain(..=end).collect();
-                // Other lines are empty, or keep the connection open. The last message is a result without a method.
-                if let Some(data) = line.strip_prefix(b"data:") {
-                    let message: Option<serde_json::Value> = serde_json::from_slice(data).ok();
-                    return message.is_some_and(|message| message["method"].is_string());
-                }
-                continue;
+    async fn server(&self) -> anyhow::Result<Server> {
+        let mut headers = HeaderMap::new();
+        headers.insert(PROFILES_HEADER, self.profile.parse()?);
+        if let Some(seen) = &self.seen {
+            headers.insert(SEEN_HEADER, seen.parse()?);
+        }
+        Ok(Server::for_command(&self.url, self.token.text(&self.http).await?, headers, &self.http))
+    }
+
+    fn explain(&self, error: CallError) -> anyhow::Error {
+        match error {
+            CallError::Refused(refusal) => print_error_body(&ErrorBody { error: refusal.into() }, self.json),
+            CallError::Unauthorized(reason) => {
+                let server = self.url.trim_end_matches("/mcp");
+                anyhow!("the access token is not valid: {reason}; sign in again: quorate login {server}")
             }
-            match self.response.chunk().await {
-                Ok(Some(chunk)) if self.rest.len() < LINE_BYTES_MAX => self.rest.extend_from_slice(&chunk),
-                Ok(_) | Err(_) => return false,
-            }
+            CallError::Unavailable(reason) => anyhow!(reason),
         }
     }
-}
-
-fn is_retry(text: &str) -> bool {
-    let answer = serde_json::from_str::<Answer>(text).ok();
-    answer.and_then(|answer| answer.result?.envelope.error).is_some_and(|error| error.code == "retry")
 }
 
 pub fn read<T: DeserializeOwned>(data: &RawValue) -> anyhow::Result<T> {
