@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use quorate_views::call_reply::CallReply;
-use quorate_views::claim::{Renewal, TakeAnswer};
+use quorate_views::claim::TakeAnswer;
 use quorate_views::run::{RunAnswer, Step};
 use quorate_views::texts::MarkedNote;
 use quorate_views::work_item::Handoff;
@@ -16,9 +16,10 @@ use serde::Deserialize;
 use serde::de::Error as _;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
-use tokio::sync::{Mutex, MutexGuard, Notify};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep};
 
+use crate::claim_token::{ClaimToken, Grant};
 use crate::log::{log, shorten};
 use crate::server::{CALL_TIMEOUT, CallError, request_id};
 use crate::task::{Claim, Progress, ReadyStep, Task, records};
@@ -26,7 +27,6 @@ use crate::tools::Holder;
 use crate::views::RawFields;
 use crate::worker::Worker;
 
-const LONGEST_RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
 /// A shorter step needs no subscription to its run. Also the least time between two reads of the run.
 const WATCH_DELAY: Duration = Duration::from_secs(1);
 /// Time limit for uploads, and for submissions, which can wait for a check by a model.
@@ -40,8 +40,7 @@ const GIVE_BACK_NOTE_CHARS: usize = 1500;
 pub struct Lease<'a> {
     worker: &'a Worker,
     ready: ReadyStep,
-    /// Locked during each call that uses the token, since a renewal invalidates it.
-    current: Mutex<Grant>,
+    token: ClaimToken<'a>,
     /// Names the last return of the step in the marker of a progress note.
     since: Option<String>,
     /// The number of leases that expired before this one.
@@ -52,14 +51,6 @@ pub struct Lease<'a> {
     completed: BTreeMap<String, String>,
     /// Proposals end with their claim, so another claim cannot deliver the result that goes with them.
     has_proposed: AtomicBool,
-}
-
-struct Grant {
-    token: String,
-    /// The lease started after this instant. Unlike `expiresAt`, it needs no synchronized clocks.
-    requested_at: Instant,
-    /// A renewal that was sent, but not answered. Only its repetition tells which token is valid.
-    renewal: Option<(Value, Instant)>,
 }
 
 fn completed(task: &Task) -> BTreeMap<String, String> {
@@ -117,10 +108,12 @@ impl<'a> Lease<'a> {
             }
             None => (0, note.as_str()),
         };
+        let lease = worker.description.offers("renew").then(|| worker.description.lease());
+        let grant = Grant::new(std::mem::take(&mut task.claim.token), requested_at);
         Self {
             worker,
             ready: task.ready.clone(),
-            current: Mutex::new(Grant { token: std::mem::take(&mut task.claim.token), requested_at, renewal: None }),
+            token: ClaimToken::new(&worker.server, &task.ready.run_id, lease, grant),
             since,
             expiries,
             progress: Progress::new(task.ready.to_string(), earlier),
@@ -132,7 +125,7 @@ impl<'a> Lease<'a> {
 
     /// One call with the claim's token.
     pub async fn write(&self, tool: &str, mut arguments: Value, limit: Duration) -> Result<Value, CallError> {
-        let current = self.grant().await?;
+        let current = self.token.lock().await?;
         arguments["token"] = current.token.as_str().into();
         self.worker.server.write(&self.ready.run_id, tool, arguments, limit).await
     }
@@ -173,7 +166,7 @@ impl<'a> Lease<'a> {
 
     /// Keeps the request id while the token is the same. A new token shows that the earlier request had no effect.
     async fn send(&self, tool: &str, arguments: &mut Value) -> Result<RunStates, CallError> {
-        let current = self.grant().await?;
+        let current = self.token.lock().await?;
         if arguments["token"] != current.token {
             arguments["token"] = current.token.as_str().into();
             arguments["requestId"] = request_id(&self.ready.run_id).into();
@@ -183,9 +176,9 @@ impl<'a> Lease<'a> {
 
     /// Claims the step again. Returns whether the finished work still fits it.
     async fn reclaim(&self, request_id: &str) -> Result<bool, CallError> {
-        let (mut current, requested_at) = (self.current.lock().await, Instant::now());
+        let (mut current, requested_at) = (self.token.current.lock().await, Instant::now());
         let task = Task::new(self.ready.clone(), claim(self.worker, &self.ready, request_id).await?);
-        *current = Grant { token: task.claim.token.clone(), requested_at, renewal: None };
+        *current = Grant::new(task.claim.token.clone(), requested_at);
         drop(current);
         let now = completed(&task);
         let fits = task.round() == self.round && self.completed.iter().all(|(step, at)| now.get(step) == Some(at));
@@ -206,18 +199,13 @@ impl<'a> Lease<'a> {
             self.write("quorate_give_back", json!({ "note": note, "pauseSeconds": seconds }), CALL_TIMEOUT).await?;
             return Ok(true);
         }
-        if self.worker.description.offers("renew") {
-            self.renew(&mut *self.grant().await?, &note, CALL_TIMEOUT).await?;
-        }
+        self.token.renew(&note).await?;
         Ok(false)
     }
 
     /// Records this claim before the work starts, so that work that kills its worker at once is counted too.
     pub async fn start(&self) -> Result<(), CallError> {
-        if !self.worker.description.offers("renew") {
-            return Ok(());
-        }
-        self.renew(&mut *self.current.lock().await, &self.running_note(), CALL_TIMEOUT).await
+        self.token.renew(&self.running_note()).await
     }
 
     /// Runs `work` while the claim lasts. The error says how it was lost.
@@ -225,7 +213,7 @@ impl<'a> Lease<'a> {
         let reason = tokio::select! {
             biased;
             result = work => return Ok(result),
-            error = Box::pin(self.keep_renewing()) => format!("cannot renew the lease: {error}"),
+            error = Box::pin(self.token.keep_renewing(|| Some(self.running_note()))) => format!("cannot renew the lease: {error}"),
             reason = Box::pin(self.watch_run(&self.ready)) => reason,
         };
         Err(CallError::Unavailable(reason))
@@ -233,34 +221,7 @@ impl<'a> Lease<'a> {
 
     /// Runs `work` to its end, and renews the lease as far as possible.
     pub async fn renewing<T>(&self, work: impl Future<Output = T>) -> T {
-        let renew = async {
-            loop {
-                self.keep_renewing().await;
-                sleep(WATCH_DELAY).await;
-            }
-        };
-        tokio::select! {
-            biased;
-            result = work => result,
-            never = Box::pin(renew) => never,
-        }
-    }
-
-    async fn keep_renewing(&self) -> CallError {
-        if !self.worker.description.offers("renew") {
-            return std::future::pending().await;
-        }
-        let lease = self.worker.description.lease();
-        loop {
-            let requested_at = self.current.lock().await.requested_at;
-            sleep_until(requested_at + (lease / 3).min(LONGEST_RENEWAL_INTERVAL)).await;
-            let mut current = self.current.lock().await;
-            // After a stall, the server decides whether the lease is still valid.
-            let remaining = lease.saturating_sub(requested_at.elapsed()).max(Duration::from_secs(1));
-            if let Err(error) = self.renew(&mut current, &self.running_note(), remaining).await {
-                return error;
-            }
-        }
+        self.token.renewing(work, || Some(self.running_note())).await
     }
 
     fn running_note(&self) -> String {
@@ -269,34 +230,6 @@ impl<'a> Lease<'a> {
 
     fn marked(&self, expiries: u32, note: &str) -> String {
         MarkedNote::write(expiries, self.since.as_deref(), note)
-    }
-
-    /// The valid token, if the lease has not ended.
-    async fn grant(&self) -> Result<MutexGuard<'_, Grant>, CallError> {
-        let mut current = self.current.lock().await;
-        match self.finish_renewal(&mut current, CALL_TIMEOUT).await {
-            Ok(()) | Err(CallError::Refused(_)) => Ok(current),
-            Err(error) => Err(error),
-        }
-    }
-
-    /// Can be cancelled without losing the token.
-    async fn renew(&self, current: &mut Grant, note: &str, limit: Duration) -> Result<(), CallError> {
-        let arguments =
-            json!({ "token": current.token, "progress": note, "requestId": request_id(&self.ready.run_id) });
-        current.renewal.get_or_insert((arguments, Instant::now()));
-        self.finish_renewal(current, limit).await
-    }
-
-    async fn finish_renewal(&self, current: &mut Grant, limit: Duration) -> Result<(), CallError> {
-        let Some((arguments, requested_at)) = current.renewal.clone() else { return Ok(()) };
-        let result = self.worker.server.call_for_field("renew", &arguments, limit, Renewal::TOKEN).await;
-        if matches!(result, Err(CallError::Refused(_))) {
-            current.renewal = None;
-        }
-        let token = result?;
-        *current = Grant { token, requested_at, renewal: None };
-        Ok(())
     }
 
     /// Notices a cancellation sooner than the next renewal does.
@@ -336,7 +269,7 @@ impl Holder for Lease<'_> {
         limit: Option<Duration>,
     ) -> BoxFuture<'_, Result<Value, CallError>> {
         Box::pin(async move {
-            let (current, start) = (self.grant().await?, Instant::now());
+            let (current, start) = (self.token.lock().await?, Instant::now());
             arguments["token"] = current.token.as_str().into();
             arguments["requestId"] = request_id(&self.ready.run_id).into();
             loop {
@@ -365,7 +298,7 @@ impl Holder for Lease<'_> {
 
     fn read(&self, tool: &'static str) -> BoxFuture<'_, Result<Value, CallError>> {
         Box::pin(async move {
-            let current = self.grant().await?;
+            let current = self.token.lock().await?;
             self.worker.server.call_exactly(None, tool, &json!({ "token": current.token }), CALL_TIMEOUT).await
         })
     }

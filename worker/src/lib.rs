@@ -14,6 +14,7 @@ mod args;
 mod backtest;
 mod breaker;
 mod child;
+mod claim_token;
 mod credentials;
 mod delivery;
 mod dispatch;

@@ -4,17 +4,17 @@ use std::fmt;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use quorate_views::claim::{CurrentClaim, Renewal, SentCall};
+use quorate_views::claim::{CurrentClaim, SentCall};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
-use tokio::time::{Instant, sleep_until};
-use tokio_util::sync::CancellationToken;
+use tokio::time::Instant;
 
 use super::cluster::Agent;
 use super::pool::Slot;
 use super::sessions::Session;
 use super::{Gateway, stored_answer};
 use crate::answer::Failure;
+use crate::claim_token::{ClaimToken, Grant};
 use crate::replies;
 use crate::server::{CALL_TIMEOUT, CallError, SHORT_TIMEOUT, invalid_result, request_id};
 use crate::tools::{CallOrigin, CallResult, Caller, Holder, Journal, OpenAction, Outcome, Request, Rules, Tool};
@@ -33,33 +33,36 @@ pub struct Claim<'a> {
     /// The identity id of its agent.
     pub holder: String,
     rules: Rules,
-    /// Locked during each use of the token, since a renewal ends it.
-    lease: Mutex<Lease>,
+    /// Only the gateway's own claims are renewed, since a renewal would end an agent's token.
+    pub token: ClaimToken<'a>,
+    check: Mutex<Check>,
     asked_at: Instant,
     /// The id of the session of its latest call. The next request ids end with it, so that each replica can tell its own calls.
     session: Mutex<Option<String>>,
 }
 
-struct Lease {
-    token: String,
+/// What the latest look-up of the claim has found.
+struct Check {
     /// The lease's end by this machine's clock. It is never later than by the cluster's.
     ends: Instant,
     /// The claim was current at this time, or later.
     checked_at: Instant,
 }
 
-async fn look_up(gateway: &Gateway, agent: Option<&Agent>, token: &str) -> Result<(CurrentClaim, Lease), CallError> {
+async fn look_up(gateway: &Gateway, agent: Option<&Agent>, token: &str) -> Result<(CurrentClaim, Check), CallError> {
     let (asked_at, limit) = (Instant::now(), if agent.is_some() { SHORT_TIMEOUT } else { CALL_TIMEOUT });
     let found: CurrentClaim = gateway.read_cluster(agent, "quorate_claimed", json!({ "token": token }), limit).await?;
     let ends = asked_at + Duration::from_millis(found.lease_left_ms);
-    Ok((found, Lease { token: token.to_owned(), ends, checked_at: asked_at }))
+    Ok((found, Check { ends, checked_at: asked_at }))
 }
 
 impl<'a> Claim<'a> {
     /// Fails unless the claim is current, and is that of this agent.
     pub async fn open(gateway: &'a Gateway, agent: Option<&'a Agent>, token: &str) -> Result<Self, CallError> {
-        let (found, lease) = look_up(gateway, agent, token).await?;
+        let (found, check) = look_up(gateway, agent, token).await?;
+        let lease = agent.is_none().then_some((check.ends - check.checked_at).max(Duration::from_secs(1)));
         let CurrentClaim { run_id: run, process, step_id: step, mode, agent: holder, tools, .. } = found;
+        let token = ClaimToken::new(&gateway.cluster, &run, lease, Grant::new(token.to_owned(), check.checked_at));
         let place = CallOrigin { key: format!("{run}-{step}"), run, step, mode };
         Ok(Self {
             gateway,
@@ -68,8 +71,9 @@ impl<'a> Claim<'a> {
             process,
             holder,
             rules: Rules(tools),
-            asked_at: lease.checked_at,
-            lease: Mutex::new(lease),
+            token,
+            asked_at: check.checked_at,
+            check: Mutex::new(check),
             session: Mutex::default(),
         })
     }
@@ -102,7 +106,7 @@ impl<'a> Claim<'a> {
 
     /// Returns the calls that were sent in this claim, latest first.
     async fn sent_calls(&self) -> Result<Vec<SentCall>, CallError> {
-        let question = json!({ "token": self.lease.lock().await.token, "calls": true });
+        let question = json!({ "token": self.token.lock().await?.token, "calls": true });
         let found: CurrentClaim =
             self.gateway.read_cluster(self.agent, "quorate_claimed", question, SHORT_TIMEOUT).await?;
         found.calls.ok_or_else(|| invalid_result("quorate_claimed", &"it lists no calls"))
@@ -123,13 +127,15 @@ impl<'a> Claim<'a> {
     }
 
     pub async fn is_current(&self) -> bool {
-        let mut lease = self.lease.lock().await;
-        if lease.checked_at.elapsed() > CHECK_AGE_MAX
-            && let Ok((_, checked)) = look_up(self.gateway, self.agent, &lease.token).await
+        let mut check = self.check.lock().await;
+        let holds = |check: &Check| check.checked_at.elapsed() <= CHECK_AGE_MAX && Instant::now() < check.ends;
+        if !holds(&check)
+            && let Ok(grant) = self.token.lock().await
+            && let Ok((_, new)) = look_up(self.gateway, self.agent, &grant.token).await
         {
-            *lease = checked;
+            *check = new;
         }
-        lease.checked_at.elapsed() <= CHECK_AGE_MAX && Instant::now() < lease.ends
+        holds(&check)
     }
 
     /// Makes the first of the step's open actions.
@@ -142,40 +148,6 @@ impl<'a> Claim<'a> {
             Err(reason) => CallResult::new(Outcome::NotMade, reason),
         };
         caller.make(open, Some(&slot.locate(tool)), send).await
-    }
-
-    /// Runs `work` to its end, and keeps the lease meanwhile. Only for the gateway's own claim: a renewal would end an agent's token.
-    pub async fn renewing<T>(&self, work: impl Future<Output = T>) -> T {
-        assert!(self.agent.is_none(), "the gateway renews the claim of an agent");
-        let done = CancellationToken::new();
-        let work = async {
-            let _done = done.drop_guard_ref();
-            work.await
-        };
-        // A renewal that is under way must finish, or nobody would know the new token.
-        let renew = async {
-            loop {
-                let (now, ends) = (Instant::now(), self.lease.lock().await.ends);
-                let is_due = done.run_until_cancelled(sleep_until(now + (ends - now) / 2)).await.is_some();
-                if !is_due || self.renew(None).await.is_err() {
-                    break;
-                }
-            }
-        };
-        tokio::join!(work, renew).0
-    }
-
-    /// People see `progress` on the run's page.
-    pub async fn renew(&self, progress: Option<&str>) -> Result<(), CallError> {
-        let mut lease = self.lease.lock().await;
-        let mut arguments = json!({ "token": lease.token, "requestId": request_id(&self.place.run) });
-        if let Some(progress) = progress {
-            arguments["progress"] = progress.into();
-        }
-        let renewed: Renewal = self.gateway.read_cluster(None, "renew", arguments, CALL_TIMEOUT).await?;
-        lease.token = renewed.token;
-        *lease = look_up(self.gateway, None, &lease.token).await?.1;
-        Ok(())
     }
 }
 
@@ -193,8 +165,8 @@ impl Holder for Claim<'_> {
         limit: Option<Duration>,
     ) -> BoxFuture<'_, Result<Value, CallError>> {
         Box::pin(async move {
-            let lease = self.lease.lock().await;
-            arguments["token"] = lease.token.as_str().into();
+            let grant = self.token.lock().await?;
+            arguments["token"] = grant.token.as_str().into();
             let session = self.session.lock().await.as_ref().map_or_default(|id| format!(":{id}"));
             arguments["requestId"] = (request_id(&self.place.run) + &session).into();
             self.gateway.call_cluster(self.agent, tool, arguments, limit.unwrap_or(RECORD_TIMEOUT)).await
@@ -203,8 +175,8 @@ impl Holder for Claim<'_> {
 
     fn read(&self, tool: &'static str) -> BoxFuture<'_, Result<Value, CallError>> {
         Box::pin(async move {
-            let lease = self.lease.lock().await;
-            self.gateway.call_cluster(self.agent, tool, json!({ "token": lease.token }), CALL_TIMEOUT).await
+            let grant = self.token.lock().await?;
+            self.gateway.call_cluster(self.agent, tool, json!({ "token": grant.token }), CALL_TIMEOUT).await
         })
     }
 }

@@ -124,7 +124,10 @@ impl Gateway {
                 Err(failure) => step.escalate(&replies::explain(failure)).await,
             }
         };
-        log!("{claim}: {}", claim.renewing(Box::pin(work)).await.unwrap_or_else(|error| error.to_string()));
+        log!(
+            "{claim}: {}",
+            claim.token.renewing(Box::pin(work), || None).await.unwrap_or_else(|error| error.to_string())
+        );
     }
 }
 

@@ -160,7 +160,7 @@ impl CallSequencer<'_> {
 
     async fn announce(&self, note: &str) {
         // The next pause notices a claim that has ended.
-        drop(self.claim.renew(Some(&waiting_note(note))).await);
+        drop(self.claim.token.renew(&waiting_note(note)).await);
     }
 
     /// Waits within the claim. Fails if the step must be given back instead.
