@@ -90,7 +90,10 @@ struct Entry {
 
 /// A mistake in the entry of one server does not affect the others.
 pub fn read(file: &Path) -> anyhow::Result<BTreeMap<String, anyhow::Result<ServerConfig>>> {
-    let mut root: Map<String, Value> = serde_json::from_slice(&plain_json(crate::read_text(file)?))?;
+    let mut text = crate::read_text(file)?;
+    // Editors allow comments and trailing commas. They become blanks, so errors keep their line and column.
+    json_strip_comments::strip(&mut text)?;
+    let mut root: Map<String, Value> = serde_json::from_str(&text)?;
     let mut nested = root.remove("mcp").and_then(|mcp| mcp.as_object().cloned()).unwrap_or_default();
     let lists = [root.remove("mcpServers"), root.remove("servers"), nested.remove("servers")];
     ensure!(lists.iter().any(Option::is_some), "it has neither mcpServers nor servers");
@@ -234,38 +237,4 @@ impl Variables {
         }
         Ok(expanded + text)
     }
-}
-
-/// Blanks what editors allow beyond JSON: comments and trailing commas. Errors keep their line and column.
-fn plain_json(text: String) -> Vec<u8> {
-    let mut text = text.into_bytes();
-    let (mut at, mut comma) = (0, None);
-    while at < text.len() {
-        let rest = &text[at..];
-        let comment = match rest {
-            [b'/', b'/', ..] => Some(rest.iter().position(|byte| *byte == b'\n').unwrap_or(rest.len())),
-            [b'/', b'*', inner @ ..] => inner.windows(2).position(|pair| pair == b"*/").map(|end| end + 4),
-            _ => None,
-        };
-        if let Some(length) = comment {
-            text[at..at + length].iter_mut().filter(|byte| **byte != b'\n').for_each(|byte| *byte = b' ');
-            at += length;
-            continue;
-        }
-        let byte = text[at];
-        if let (b'}' | b']', Some(comma)) = (byte, comma) {
-            text[comma] = b' ';
-        }
-        if !byte.is_ascii_whitespace() {
-            comma = (byte == b',').then_some(at);
-        }
-        at += 1;
-        if byte == b'"' {
-            while text.get(at).is_some_and(|byte| *byte != b'"') {
-                at += if text[at] == b'\\' { 2 } else { 1 };
-            }
-            at += 1;
-        }
-    }
-    text
 }
