@@ -75,9 +75,10 @@ pub(crate) fn fold(text: &str) -> String {
     let mut folded = String::with_capacity(text.len());
     for c in text.to_lowercase().chars() {
         let letters = if c.is_ascii() && c != '\'' { None } else { ACCENTED.iter().find(|(all, _)| all.contains(c)) };
+        let is_e = c == 'e' || matches!(letters, Some((_, "e")));
         match letters {
+            _ if is_e && folded.ends_with(['a', 'o', 'u']) => {}
             Some((_, plain)) => folded.push_str(plain),
-            None if c == 'e' && folded.ends_with(['a', 'o', 'u']) => {}
             None if c.is_alphanumeric() => folded.push(c),
             None if folded.is_empty() || folded.ends_with(' ') => {}
             None => folded.push(' '),

@@ -34,6 +34,16 @@ fn the_encoding_is_marked_or_named_and_never_guessed() {
 }
 
 #[test]
+fn an_accented_e_after_a_vowel_has_several_spellings() {
+    let arguments = json!({ "amount": 48, "currency": "EUR", "payee": "Zoë Noël", "reference": "INV-0042" });
+    let log = signed(ended(begun(1, 2, &arguments), "done", ""), &march());
+    for payee in ["ZOE NOEL", "Zoe\u{308} Noe\u{308}l"] {
+        let statement = format!("Date,Amount,Currency,Payee,Text\n2027-03-03,-48.00,EUR,{payee},INV-0042\n");
+        assert_eq!(report(&[log.as_bytes(), statement.as_bytes()], &[])["agreed"], 1, "{payee}");
+    }
+}
+
+#[test]
 fn amounts_dates_and_names_have_many_spellings() {
     for row in [
         "03.03.27;-1.250,00 €;JONAS MUELLER;EREF+INV-0042SVWZ+Reise",
