@@ -8,11 +8,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail, ensure};
-use reqwest::Url;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::filter::ToolFilter;
+use crate::args::ClientAuth;
+use crate::credentials::{Grant, Secret};
 
 const CALL_TIMEOUT: Duration = Duration::from_mins(5);
 /// Parts of the names of keys that limit something, in lower case.
@@ -41,21 +42,14 @@ pub struct ServerConfig {
     pub ignored: Vec<String>,
 }
 
-/// How the worker gets tokens by OAuth client credentials.
-#[derive(Clone, PartialEq)]
-pub struct Grant {
-    pub url: Url,
-    pub id: String,
-    pub secret: String,
-    pub parameters: Vec<(String, String)>,
-}
-
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 struct GrantEntry {
     token_url: String,
     client_id: String,
     client_secret: String,
+    #[serde(default)]
+    client_auth: ClientAuth,
     #[serde(default)]
     parameters: BTreeMap<String, String>,
 }
@@ -67,7 +61,8 @@ impl GrantEntry {
         Ok(Grant {
             url: url.map_err(|error| anyhow!("clientCredentials.tokenUrl: {error}"))?,
             id: variables.expand(&self.client_id)?,
-            secret: variables.expand(&self.client_secret)?,
+            secret: Secret::Fixed(variables.expand(&self.client_secret)?),
+            method: self.client_auth,
             parameters: parameters.collect::<anyhow::Result<_>>()?,
         })
     }
@@ -95,7 +90,10 @@ struct Entry {
 
 /// A mistake in the entry of one server does not affect the others.
 pub fn read(file: &Path) -> anyhow::Result<BTreeMap<String, anyhow::Result<ServerConfig>>> {
-    let mut root: Map<String, Value> = serde_json::from_slice(&plain_json(&std::fs::read(file)?))?;
+    let mut text = crate::read_text(file)?;
+    // Editors allow comments and trailing commas. They become blanks, so errors keep their line and column.
+    json_strip_comments::strip(&mut text)?;
+    let mut root: Map<String, Value> = serde_json::from_str(&text)?;
     let mut nested = root.remove("mcp").and_then(|mcp| mcp.as_object().cloned()).unwrap_or_default();
     let lists = [root.remove("mcpServers"), root.remove("servers"), nested.remove("servers")];
     ensure!(lists.iter().any(Option::is_some), "it has neither mcpServers nor servers");
@@ -183,8 +181,8 @@ fn refuse_limits(unknown: &Map<String, Value>) -> anyhow::Result<()> {
 /// Lines of `NAME=VALUE`, as shells and dotenv libraries read them, but without variables.
 fn read_env_file(file: &str) -> anyhow::Result<BTreeMap<String, String>> {
     let mut variables = BTreeMap::new();
-    let text = std::fs::read_to_string(file)?;
-    for (line, number) in text.trim_start_matches('\u{feff}').lines().map(str::trim).zip(1..) {
+    let text = crate::read_text(file)?;
+    for (line, number) in text.lines().map(str::trim).zip(1..) {
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
@@ -239,38 +237,4 @@ impl Variables {
         }
         Ok(expanded + text)
     }
-}
-
-/// Blanks what editors allow beyond JSON: a byte order mark, comments and trailing commas. Errors keep their line and column.
-fn plain_json(text: &[u8]) -> Vec<u8> {
-    let mut text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text).to_vec();
-    let (mut at, mut comma) = (0, None);
-    while at < text.len() {
-        let rest = &text[at..];
-        let comment = match rest {
-            [b'/', b'/', ..] => Some(rest.iter().position(|byte| *byte == b'\n').unwrap_or(rest.len())),
-            [b'/', b'*', inner @ ..] => inner.windows(2).position(|pair| pair == b"*/").map(|end| end + 4),
-            _ => None,
-        };
-        if let Some(length) = comment {
-            text[at..at + length].iter_mut().filter(|byte| **byte != b'\n').for_each(|byte| *byte = b' ');
-            at += length;
-            continue;
-        }
-        let byte = text[at];
-        if let (b'}' | b']', Some(comma)) = (byte, comma) {
-            text[comma] = b' ';
-        }
-        if !byte.is_ascii_whitespace() {
-            comma = (byte == b',').then_some(at);
-        }
-        at += 1;
-        if byte == b'"' {
-            while text.get(at).is_some_and(|byte| *byte != b'"') {
-                at += if text[at] == b'\\' { 2 } else { 1 };
-            }
-            at += 1;
-        }
-    }
-    text
 }

@@ -16,6 +16,34 @@ fn assert_agrees(statement: &str, options: &[&str]) {
 }
 
 #[test]
+fn the_encoding_is_marked_or_named_and_never_guessed() {
+    let text = "Date;Amount;Payee;Text\r\n03.03.27;-1.250,00 €;Jonas Müller;INV-0042\r\n";
+    let utf16 = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
+    let windows = encoding_rs::WINDOWS_1252.encode(text).0;
+    for (file, options) in [
+        (&*windows, &["--encoding=windows-1252"][..]),
+        (&utf16(text), &["--encoding=utf-16le"]),
+        (&utf16(&format!("\u{feff}{text}")), &[]),
+        (format!("\u{feff}{text}").as_bytes(), &["--encoding=windows-1252"]),
+    ] {
+        assert_eq!(report(&[log().as_bytes(), file], options)["differences"], 0, "{options:?}");
+    }
+    let repair = "save it as UTF-8, or name its encoding with --encoding";
+    assert_refused(&log(), &windows, &[], &format!("line 2 is not UTF-8; {repair}"));
+    assert_refused(&log(), &utf16(text), &[], &format!("UTF-16 without a byte order mark; {repair}"));
+}
+
+#[test]
+fn an_accented_e_after_a_vowel_has_several_spellings() {
+    let arguments = json!({ "amount": 48, "currency": "EUR", "payee": "Zoë Noël", "reference": "INV-0042" });
+    let log = signed(ended(begun(1, 2, &arguments), "done", ""), &march());
+    for payee in ["ZOE NOEL", "Zoe\u{308} Noe\u{308}l"] {
+        let statement = format!("Date,Amount,Currency,Payee,Text\n2027-03-03,-48.00,EUR,{payee},INV-0042\n");
+        assert_eq!(report(&[log.as_bytes(), statement.as_bytes()], &[])["agreed"], 1, "{payee}");
+    }
+}
+
+#[test]
 fn amounts_dates_and_names_have_many_spellings() {
     for row in [
         "03.03.27;-1.250,00 €;JONAS MUELLER;EREF+INV-0042SVWZ+Reise",
