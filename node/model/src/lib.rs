@@ -9,6 +9,7 @@ pub mod input;
 pub mod line_ends;
 pub mod outcome;
 pub mod rehearsal;
+pub mod routes;
 pub mod schedule;
 pub mod sentence;
 pub mod settings;

@@ -5,13 +5,12 @@ use std::io::Read;
 use anyhow::Context;
 use clap::{ArgGroup, Args, Subcommand};
 use quorate_cli::client::connection::Connection;
-use quorate_cli::client::query::with_query;
 use quorate_cli::output::terminal::{line, table};
 use quorate_http::auth::explain::{Explanation, Identity};
-use quorate_model::admin::{AccessReview, EndSessionsRequest, EndedSessions, Rights};
+use quorate_model::admin::{AccessQuery, EndSessionsRequest, EndedSessions, Rights, RightsQuery};
 use quorate_model::figures::csv_cell;
+use quorate_model::routes;
 use quorate_service::operations::{Operations, who};
-use reqwest::Method;
 
 use super::config::File;
 
@@ -101,9 +100,9 @@ impl Auth {
             AuthCommand::Explain(explain) => explain.run().await,
             AuthCommand::Review(review) => review.run().await,
             AuthCommand::EndSessions { person, connection } => {
-                let body = serde_json::to_string(&EndSessionsRequest { person })?;
+                let body = EndSessionsRequest { person };
                 let print = |ended: &EndedSessions| println!("The sessions of {} have ended.", line(&ended.person));
-                connection.open()?.run(Method::POST, "/sessions/end", body, print).await
+                connection.open()?.run(routes::EndSessions { body }, print).await
             }
         }
     }
@@ -111,10 +110,9 @@ impl Auth {
 
 impl Review {
     async fn run(self) -> anyhow::Result<()> {
-        let given = [("run", self.run), ("person", self.person)];
-        let given: Vec<_> = given.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+        let query = AccessQuery { run: self.run, person: self.person };
         let client = self.connection.open()?;
-        client.print(&client.get(&with_query("/rights/review", &given)).await?, |review: &AccessReview| {
+        client.print(&client.send(routes::ReviewAccess { query }).await?, |review| {
             let rows = review.items.iter().map(|it| [&it.who, &it.process, &it.action, &it.reason].map(String::clone));
             if self.csv {
                 print!("who,process,action,reason\r\n");
@@ -152,10 +150,8 @@ impl Explain {
 
     async fn explain_rights(self) -> anyhow::Result<()> {
         let Self { process, run, person, agent, groups, connection, .. } = self;
-        let given = [("process", process), ("run", run), ("person", person), ("agent", agent), ("groups", groups)];
-        let given: Vec<_> = given.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
-        let client = connection.open()?;
-        client.print(&client.get(&with_query("/rights", &given)).await?, print_rights)
+        let query = RightsQuery { process, run, person, agent, groups };
+        connection.open()?.run(routes::ExplainRights { query }, print_rights).await
     }
 
     fn token(&self) -> anyhow::Result<String> {

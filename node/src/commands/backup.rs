@@ -17,14 +17,14 @@ use quorate_cli::output::terminal::line;
 use quorate_env::clock::system_time;
 use quorate_env::engine::Engine;
 use quorate_env::object_storage::UploadStore as _;
-use quorate_model::admin::{BackupRequested, BackupStatus};
+use quorate_model::admin::BackupStatus;
+use quorate_model::routes;
 use quorate_proto::{FileId, GroupId};
 use quorate_raft::raft::stored_state;
 use quorate_service::backup::restore::Report;
 use quorate_service::backup::{RestoreOptions, RestoredNode, Storage};
 use quorate_service::operations::{Operations, who};
 use quorate_statemachine::shard::verify::{Contents, stored_files, verify};
-use reqwest::Method;
 use sha2::{Digest as _, Sha256};
 
 use super::backup_source::{Source, print_clusters};
@@ -103,7 +103,7 @@ enum BackupCommand {
 impl Backup {
     pub(super) async fn run(self) -> anyhow::Result<()> {
         match self.command {
-            BackupCommand::Status(connection) => connection.open()?.run(Method::GET, "/backup", "", print_status).await,
+            BackupCommand::Status(connection) => connection.open()?.run(routes::ShowBackup {}, print_status).await,
             BackupCommand::Now { connection, wait } => now(&connection.open()?, Duration::from_secs(wait)).await,
             BackupCommand::Move { connection, from } => stores::move_announcements(&connection.open()?, &from).await,
             BackupCommand::Waive { connection, url, yes } => stores::waive(&connection.open()?, &url, yes).await,
@@ -155,10 +155,10 @@ async fn now(client: &Client, wait: Duration) -> anyhow::Result<()> {
     let (start, mut requested_at) = (Instant::now(), None);
     loop {
         // Repeated, since the leader of a group may have changed, or have been busy with its previous backup.
-        let request: BackupRequested = client.send(Method::POST, "/backup", "").await?;
+        let request = client.send(routes::RequestBackup {}).await?;
         let requested_at = requested_at.get_or_insert_with(|| Timestamp::parse(&request.at));
         tokio::time::sleep(POLL_INTERVAL).await;
-        let status: BackupStatus = client.get("/backup").await?;
+        let status = client.send(routes::ShowBackup {}).await?;
         if status.through.as_deref().and_then(Timestamp::parse) >= *requested_at {
             return client.print(&status, print_status);
         }

@@ -9,8 +9,10 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use quorate_cli::client::request;
 use quorate_cli::client::{Client, Connection};
-use quorate_model::admin::NodeDiagnostics;
+use quorate_model::routes;
+use quorate_model::routes::Request;
 use quorate_service::operations::{Operations, who};
 use serde_json::Value;
 
@@ -61,16 +63,18 @@ impl Debug {
 /// The name and text of each file. A part that the server cannot deliver has the reason as its text.
 async fn collect(client: &Client) -> Vec<(&'static str, String)> {
     let pretty = |value: &Value| format!("{value:#}\n");
+    // The files keep the fields that only a newer server has.
+    let fetch =
+        async |request: anyhow::Result<Request>| Ok(pretty(&serde_json::from_str(&client.call(request?).await?)?));
     let or_reason =
         |result: anyhow::Result<String>| result.unwrap_or_else(|error| format!("not available: {error:#}\n"));
     let mut files = vec![("version.txt", format!("quorate {VERSION_AND_COMMIT} wrote this file\n"))];
-    for (name, path) in [("cluster.json", "/cluster"), ("plan.json", "/cluster/plan")] {
-        files.push((name, or_reason(client.get(path).await.map(|value| pretty(&value)))));
-    }
+    files.push(("cluster.json", or_reason(fetch(request(routes::ShowCluster {})).await)));
+    files.push(("plan.json", or_reason(fetch(request(routes::ShowClusterPlan {})).await)));
     for (name, path) in [("ready.txt", "/readyz"), ("metrics.txt", "/metrics")] {
         files.push((name, or_reason(client.text(path).await)));
     }
-    match client.get::<NodeDiagnostics>("/diagnostics").await {
+    match client.send(routes::ShowDiagnostics {}).await {
         Ok(node) => {
             files.push((
                 "node.json",

@@ -13,8 +13,9 @@ use quorate_cli::client::dev_file::OPERATOR;
 use quorate_cli::process::bindings::Apply;
 use quorate_http::auth::dev::{DevIdentity, DevIssuer, write_private};
 use quorate_model::admin::{CreateKeyRequest, CreatedKey, KeyRights};
+use quorate_model::routes;
 use quorate_worker::GatewayArgs;
-use reqwest::{Method, StatusCode};
+use reqwest::StatusCode;
 
 use super::{ORGANIZATION, devfile};
 use crate::server::Server;
@@ -131,9 +132,9 @@ async fn has_accepted_key(file: &Path, node: &Server, http: &reqwest::Client) ->
 }
 
 async fn create_key(file: &Path, operator: &Client) -> anyhow::Result<()> {
-    let request =
+    let body =
         CreateKeyRequest { name: KEY_NAME.to_owned(), ttl: Some(KEY_TTL.to_owned()), rights: KeyRights::default() };
-    let created = operator.send(Method::POST, "/agent-keys", serde_json::to_vec(&request)?).await;
+    let created = operator.send(routes::CreateAgentKey { body }).await;
     let CreatedKey { token, .. } = created.context("cannot create the agent key of the gateway")?;
     let written = write_private(file, &format!("{token}\n"));
     written.and_then(|temporary| std::fs::rename(temporary, file)).with_context(|| file.display().to_string())

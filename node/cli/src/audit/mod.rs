@@ -13,7 +13,8 @@ use agentprocess::hex;
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
 use quorate_audit::record::{SignatureLine, pem};
-use quorate_model::admin::AuditKeys;
+use quorate_model::admin::AuditQuery;
+use quorate_model::routes;
 use quorate_service::operations::{Operations, who};
 use quorate_views::View;
 use sha2::{Digest, Sha256};
@@ -75,7 +76,7 @@ impl Audit {
         let client = || self.connection.open();
         match self.command {
             AuditCommand::Export { run } => {
-                client()?.download(&format!("/runs/{run}/record"), &[], &mut std::io::stdout()).await
+                client()?.download(routes::ExportRunRecord { run }, &mut std::io::stdout()).await
             }
             AuditCommand::Verify(verify) => {
                 self.connection.ignore_server();
@@ -83,14 +84,14 @@ impl Audit {
             }
             AuditCommand::Reconcile(reconcile) => reconcile.run(&self.connection).await,
             AuditCommand::Key => {
-                let keys: AuditKeys = client()?.get("/audit/keys").await?;
-                client()?.print(&keys, |keys| keys.keys.iter().for_each(|key| print!("{}", pem(key))))
+                client()?
+                    .run(routes::ListAuditKeys {}, |keys| keys.keys.iter().for_each(|key| print!("{}", pem(key))))
+                    .await
             }
             AuditCommand::Log { since, until, follow } => {
                 let (client, mut out) = (client()?, LastLine { out: std::io::stdout(), line: Vec::new() });
-                let range = [("since", since), ("until", until)];
-                let range = range.iter().filter_map(|(name, value)| Some((*name, value.as_deref()?)));
-                client.download("/audit", &range.collect::<Vec<_>>(), &mut out).await?;
+                let query = AuditQuery { since, until, ..AuditQuery::default() };
+                client.download(routes::ExportAuditLog { query }, &mut out).await?;
                 // With `--json`, errors go to standard output, where they would corrupt the log.
                 if follow { print_new_entries(&Client { json: false, ..client }, out).await } else { Ok(()) }
             }
@@ -103,9 +104,10 @@ async fn print_new_entries(client: &Client, mut out: LastLine<impl Write>) -> an
     loop {
         tokio::time::sleep(FOLLOW_INTERVAL).await;
         let last = SignatureLine::from_json_text(&out.line).context("the log has no signature")?;
-        let next = last.next.as_deref().context("the log has no signature")?;
+        let next = last.next.context("the log has no signature")?;
         let (hash, mut entries) = (hex(&Sha256::digest(&out.line)), Vec::new());
-        match client.download("/audit", &[("after", next), ("prev", &hash)], &mut entries).await {
+        let query = AuditQuery { after: Some(next), prev: Some(hash), ..AuditQuery::default() };
+        match client.download(routes::ExportAuditLog { query }, &mut entries).await {
             Ok(()) => out.write_all(&entries).and_then(|()| out.flush())?,
             // The server refuses a cursor in the future. A later retry would succeed, but skip all entries before the cursor.
             Err(error) if error.is::<Invalid>() => {

@@ -5,7 +5,6 @@ pub mod dev_file;
 pub(crate) mod fields;
 pub(crate) mod login;
 pub mod mcp;
-pub mod query;
 pub(crate) mod upload;
 
 use crate::output::suggestion::suggest;
@@ -13,11 +12,10 @@ use std::io::Write;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use axum::body::Bytes;
 use quorate_model::admin::ErrorBody;
-use reqwest::{Method, RequestBuilder, StatusCode, Url};
+use quorate_model::routes::{Answer, JsonLines, Request, Route};
+use reqwest::{Method, RequestBuilder, StatusCode};
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 
 use self::connection::{Token, cannot_reach};
 use crate::output::print_error_body;
@@ -26,6 +24,8 @@ pub use self::connection::Connection;
 
 pub const TIMEOUT: Duration = Duration::from_mins(1);
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_hours(24);
+/// Maximum number of pages that one command reads.
+pub(crate) const PAGES_MAX: usize = 1000;
 /// How long to repeat a change whose outcome is unknown.
 pub(crate) const REPEAT_TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) const REPEAT_INTERVAL: Duration = Duration::from_millis(500);
@@ -48,10 +48,6 @@ impl std::fmt::Display for Invalid {
 }
 
 impl Client {
-    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
-        self.send(Method::GET, path, "").await
-    }
-
     /// The body of any page of the administration listener, whatever its status is.
     pub async fn text(&self, path: &str) -> anyhow::Result<String> {
         let url = format!("{}{path}", self.base_url.trim_end_matches("/admin/v1"));
@@ -59,26 +55,26 @@ impl Client {
         Ok(text)
     }
 
-    pub async fn send<T: DeserializeOwned>(
-        &self,
-        method: Method,
-        path: &str,
-        body: impl Into<Bytes>,
-    ) -> anyhow::Result<T> {
-        let text = self.call(method, path, body).await?;
-        serde_json::from_str(&text)
-            .context("unexpected response; do the server and this command have the same version?")
+    /// Returns the answer. For a refusal, prints the issues, or the JSON body with `--json`.
+    pub async fn send<R: Route>(&self, route: R) -> anyhow::Result<R::Answer> {
+        read(self.call(request(route)?).await?)
     }
 
-    /// Sends a request and prints the response: as JSON with `--json`, or else with `print_text`.
-    pub async fn run<T: DeserializeOwned + Serialize>(
+    /// Returns a refusal instead of printing it.
+    pub(crate) async fn try_send<R: Route>(&self, route: R) -> anyhow::Result<Result<R::Answer, ErrorBody>> {
+        match self.try_call(request(route)?).await? {
+            Ok(text) => read(text).map(Ok),
+            Err(refusal) => Ok(Err(refusal)),
+        }
+    }
+
+    /// Sends a request and prints the answer: as JSON with `--json`, or else with `print_text`.
+    pub async fn run<R: Route<Answer: Serialize>>(
         &self,
-        method: Method,
-        path: &str,
-        body: impl Into<Bytes>,
-        print_text: impl FnOnce(&T),
+        route: R,
+        print_text: impl FnOnce(&R::Answer),
     ) -> anyhow::Result<()> {
-        self.print(&self.send(method, path, body).await?, print_text)
+        self.print(&self.send(route).await?, print_text)
     }
 
     /// Prints `response` as JSON with `--json`, or else with `print_text`.
@@ -91,18 +87,12 @@ impl Client {
         Ok(())
     }
 
-    /// Returns the body of a successful response. For an error, prints the issues, or the JSON body with `--json`.
-    pub async fn call(&self, method: Method, path: &str, body: impl Into<Bytes>) -> anyhow::Result<String> {
-        self.try_call(method, path, body.into()).await?.map_err(|error| print_error_body(&error, self.json))
+    /// Like [`Self::send`], but returns the text of the answer.
+    pub async fn call(&self, request: Request) -> anyhow::Result<String> {
+        self.try_call(request).await?.map_err(|error| print_error_body(&error, self.json))
     }
 
-    /// Calls the administration API, and returns a refusal instead of printing it.
-    pub(crate) async fn try_call(
-        &self,
-        method: Method,
-        path: &str,
-        body: Bytes,
-    ) -> anyhow::Result<Result<String, ErrorBody>> {
+    async fn try_call(&self, Request { method, path, body }: Request) -> anyhow::Result<Result<String, ErrorBody>> {
         let url = format!("{}{path}", self.base_url);
         let token = self.token.text(&self.http).await?;
         let request = || self.http.request(method.clone(), &url).bearer_auth(&token).body(body.clone());
@@ -117,20 +107,19 @@ impl Client {
     /// Writes a response of any length to `out` while it arrives.
     pub(crate) async fn download(
         &self,
-        path: &str,
-        query: &[(&str, &str)],
+        route: impl Route<Answer = JsonLines>,
         out: &mut impl Write,
     ) -> anyhow::Result<()> {
-        let url = Url::parse_with_params(&format!("{}{path}", self.base_url), query)?;
+        let url = format!("{}{}", self.base_url, request(route)?.path);
         let token = self.token.text(&self.http).await?;
-        let request = self.http.get(url.clone()).bearer_auth(token).timeout(DOWNLOAD_TIMEOUT);
+        let request = self.http.get(&url).bearer_auth(token).timeout(DOWNLOAD_TIMEOUT);
         let response =
             tokio::time::timeout(TIMEOUT, request.send()).await.with_context(|| format!("{url} does not answer"))?;
-        let mut response = response.map_err(|error| cannot_reach(url.as_str(), error))?;
+        let mut response = response.map_err(|error| cannot_reach(&url, error))?;
         let status = response.status();
         if !status.is_success() {
             let text = tokio::time::timeout(TIMEOUT, response.text()).await.ok().and_then(Result::ok);
-            return Err(self.error(url.as_str(), status, &text.unwrap_or_default()));
+            return Err(self.error(&url, status, &text.unwrap_or_default()));
         }
         loop {
             let chunk =
@@ -150,6 +139,14 @@ impl Client {
             Err(_) => anyhow::anyhow!("{url} returned {status}{}", other_error(status, text)),
         }
     }
+}
+
+pub fn request(route: impl Route) -> anyhow::Result<Request> {
+    route.into_request().map_err(anyhow::Error::from_boxed)
+}
+
+fn read<A: Answer>(text: String) -> anyhow::Result<A> {
+    A::read(text).context("unexpected response; do the server and this command have the same version?")
 }
 
 async fn answer(request: RequestBuilder) -> reqwest::Result<(StatusCode, String)> {
@@ -198,7 +195,7 @@ mod tests {
 
     use axum::Json;
     use axum::http::{HeaderMap, StatusCode};
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
     use quorate_adapters::http_client::client;
@@ -225,7 +222,7 @@ mod tests {
     async fn a_change_with_an_unknown_outcome_is_repeated_with_the_same_key() {
         let (client, keys) = start().await;
         for _ in 0..2 {
-            let _: Value = client.send(Method::POST, "/x", "{}").await.unwrap();
+            client.call(Request::new(Method::POST, "/x".to_owned())).await.unwrap();
         }
         let keys = keys.lock().unwrap();
         assert!(keys.len() == 3 && keys[0] == keys[1] && keys[1] != keys[2], "{keys:?}");

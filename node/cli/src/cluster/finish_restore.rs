@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use quorate_audit::reconcile::{Kind as FindingKind, Report};
-use quorate_model::admin::{ChecklistScope, RestoreChecklist, RestoreStatus, RestoreTask, RestoreTaskKind as Kind};
+use quorate_model::admin::{ChecklistScope, RestoreChecklist, RestoreTask, RestoreTaskKind as Kind};
+use quorate_model::routes;
 use quorate_model::sentence::quantity;
 use quorate_statemachine::undone::UndoneKind;
 
@@ -95,7 +96,7 @@ impl FinishRestore {
 }
 
 async fn checklist(client: &Client) -> anyhow::Result<RestoreChecklist> {
-    client.get("/restore/checklist").await
+    client.send(routes::ShowRestoreChecklist {}).await
 }
 
 struct Guide<'a> {
@@ -109,7 +110,7 @@ impl Guide<'_> {
     /// Prints the introduction of the checklist. Before the release, the server's operators also see what was undone.
     async fn introduce(&self, list: &RestoreChecklist) -> anyhow::Result<()> {
         if list.scope == ChecklistScope::Server && list.tasks.iter().any(|task| task.kind == Kind::Release) {
-            let mut status: RestoreStatus = self.client.get("/restore").await?;
+            let mut status = self.client.send(routes::ShowRestore {}).await?;
             // The tasks and the warnings have both.
             status.counts.remove(UndoneKind::Step.name());
             status.problems.clear();

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use clap::{Args, Subcommand};
 use quorate_model::admin::{SigningKey, SigningKeyState, SigningKeys};
+use quorate_model::routes;
 use quorate_service::operations::{Operations, who};
-use reqwest::Method;
 
 use crate::client::Connection;
 
@@ -43,17 +43,17 @@ impl Keys {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let client = self.connection.open()?;
         match self.command {
-            KeysCommand::List => client.run(Method::GET, "/keys", "", |keys| println!("{}", keys_text(keys))).await,
+            KeysCommand::List => client.run(routes::ListKeys {}, |keys| println!("{}", keys_text(keys))).await,
             KeysCommand::Rotate => {
                 let print_key = |SigningKey { key, .. }: &SigningKey| {
                     println!("Key {key} signs from now on. It signs receipts after ten minutes.");
                 };
-                client.run(Method::POST, "/keys", "", print_key).await
+                client.run(routes::RotateKey {}, print_key).await
             }
             KeysCommand::Withdraw { key } => {
                 let print_result =
                     |_: &SigningKeys| println!("All nodes refuse within a second what key {key} has signed.");
-                client.run(Method::DELETE, &format!("/keys/{key}"), "", print_result).await
+                client.run(routes::WithdrawKey { key }, print_result).await
             }
         }
     }

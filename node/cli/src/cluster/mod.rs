@@ -15,11 +15,11 @@ use anyhow::ensure;
 use clap::Subcommand;
 use futures_util::future::LocalBoxFuture;
 use quorate_model::admin::{
-    AddShardsRequest, ClusterPlan, ClusterStatus, Drained, FeatureLevelStatus, JoinToken, JoinTokenRequest, Removed,
-    ReplicaStatus, ShardCount, ShardPlan,
+    AddShardsRequest, ClusterPlan, ClusterStatus, Drained, FeatureLevelStatus, JoinToken, JoinTokenRequest,
+    RemoveQuery, Removed, ReplicaStatus, ShardCount, ShardPlan,
 };
+use quorate_model::routes;
 use quorate_service::operations::{Operations, who};
-use reqwest::Method;
 
 use self::finish_restore::FinishRestore;
 use self::wait::Wait;
@@ -134,23 +134,22 @@ impl ClusterCommand {
             }
             Self::Reclaim { yes } => self::stores::reclaim(&client()?, yes).await,
             Self::Wait(wait) => wait.run(connection).await,
-            Self::Plan => client()?.run(Method::GET, "/cluster/plan", "", |plan| println!("{}", plan_text(plan))).await,
+            Self::Plan => client()?.run(routes::ShowClusterPlan {}, |plan| println!("{}", plan_text(plan))).await,
             Self::JoinToken { ttl } => {
-                let request = serde_json::to_string(&JoinTokenRequest { ttl: Some(ttl) })?;
+                let body = JoinTokenRequest { ttl: Some(ttl) };
                 let print_token = |token: &JoinToken| println!("{}", token.token);
-                client()?.run(Method::POST, "/cluster/join-tokens", request, print_token).await
+                client()?.run(routes::CreateJoinToken { body }, print_token).await
             }
             Self::AddShards { number } => {
-                let request = serde_json::to_string(&AddShardsRequest { add: number })?;
                 let print_count = |now: &ShardCount| {
                     println!("The cluster now has {} shards. To see them: {}", now.shards, suggest("cluster status"));
                 };
-                client()?.run(Method::POST, "/cluster/shards", request, print_count).await
+                client()?.run(routes::AddShards { body: AddShardsRequest { add: number } }, print_count).await
             }
             Self::Drain { node, wait } => drain(&client()?, node, Duration::from_secs(wait)).await,
             Self::Resume { node } => {
                 let print_result = |_: &Drained| println!("Node {node} can lead groups again.");
-                client()?.run(Method::DELETE, &format!("/cluster/nodes/{node}/drain"), "", print_result).await
+                client()?.run(routes::ResumeNode { node }, print_result).await
             }
             Self::Remove { node, yes, is_final } => remove(&client()?, node, yes, is_final).await,
         }
@@ -158,7 +157,7 @@ impl ClusterCommand {
 }
 
 async fn status(client: &Client) -> anyhow::Result<()> {
-    let status: ClusterStatus = client.get("/cluster").await?;
+    let status = client.send(routes::ShowCluster {}).await?;
     client.print(&status, |status| println!("{}", status_text(status)))?;
     let leaderless = status.groups.iter().filter(|group| group.leader.is_none()).count();
     ensure!(leaderless == 0, "{leaderless} groups have no leader");
@@ -170,10 +169,10 @@ async fn status(client: &Client) -> anyhow::Result<()> {
 
 /// Drains a node, and waits until it leads no groups.
 async fn drain(client: &Client, node: u64, wait: Duration) -> anyhow::Result<()> {
-    let drained: Drained = client.send(Method::PUT, &format!("/cluster/nodes/{node}/drain"), "").await?;
+    let drained = client.send(routes::DrainNode { node }).await?;
     let start = Instant::now();
     while !wait.is_zero() {
-        let status: ClusterStatus = client.get("/cluster").await?;
+        let status = client.send(routes::ShowCluster {}).await?;
         let Some(status) = status.nodes.iter().find(|status| status.node == node) else { break };
         // An unreachable node leads no groups. It will read in the catalog that it is drained.
         if status.state == "drained" || status.state == "unreachable" {
@@ -187,16 +186,16 @@ async fn drain(client: &Client, node: u64, wait: Duration) -> anyhow::Result<()>
 }
 
 async fn remove(client: &Client, node: u64, yes: bool, is_final: bool) -> anyhow::Result<()> {
-    let plan: ClusterPlan = client.get("/cluster/plan").await?;
+    let plan = client.send(routes::ShowClusterPlan {}).await?;
     if !yes {
         confirm_removal(&plan, node)?;
     }
-    let status: ClusterStatus = client.get("/cluster").await?;
+    let status = client.send(routes::ShowCluster {}).await?;
     // An older server would ignore the option.
     let knows_final = status.nodes.iter().any(|node| node.rejoins.is_some());
     ensure!(knows_final || !is_final, "this server is too old for --final; nothing was removed");
-    let path = format!("/cluster/nodes/{node}{}", if is_final { "?final=true" } else { "" });
-    client.run(Method::DELETE, &path, "", |_: &Removed| println!("{}", removed_text(&plan, node))).await?;
+    let remove = routes::RemoveNode { node, query: RemoveQuery { is_final } };
+    client.run(remove, |_: &Removed| println!("{}", removed_text(&plan, node))).await?;
     let rejoins = status.nodes.iter().find(|status| status.node == node).and_then(|status| status.rejoins);
     if !is_final && rejoins != Some(false) {
         let has = if rejoins.is_some() { "has" } else { "may have" };

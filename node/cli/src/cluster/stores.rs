@@ -1,14 +1,14 @@
 //! `quorate backup waive`, `quorate backup move` and `quorate cluster reclaim`.
 
 use quorate_model::admin::{MoveRequest, MovedAnnouncements, ReclaimRequest, Reclaimed, StoreWaiver, WaiveRequest};
-use reqwest::Method;
+use quorate_model::routes;
 
 use crate::client::Client;
 use crate::output::terminal::{confirm, line};
 
 pub async fn waive(client: &Client, url: &str, yes: bool) -> anyhow::Result<()> {
-    let request = |dry_run| serde_json::to_string(&WaiveRequest { url: url.to_owned(), dry_run });
-    let planned: StoreWaiver = client.send(Method::POST, "/backup/waive", request(true)?).await?;
+    let request = |dry_run| routes::WaiveStore { body: WaiveRequest { url: url.to_owned(), dry_run } };
+    let planned = client.send(request(true)).await?;
     let end = if planned.temporary {
         "The override ends once the store works again."
     } else {
@@ -17,14 +17,14 @@ pub async fn waive(client: &Client, url: &str, yes: bool) -> anyhow::Result<()> 
     eprintln!("{}\n{end} The audit log gets this decision with your name.\n", planned.risk);
     confirm(&format!("Go on without {}?", line(&planned.url)), yes)?;
     let print = |done: &StoreWaiver| println!("The cluster goes on without {}.", line(&done.url));
-    client.run(Method::POST, "/backup/waive", request(false)?, print).await
+    client.run(request(false), print).await
 }
 
 pub async fn move_announcements(client: &Client, from: &str) -> anyhow::Result<()> {
     let mut total = MovedAnnouncements { copied: 0, next: None };
     loop {
-        let request = serde_json::to_string(&MoveRequest { from: from.to_owned(), after: total.next })?;
-        let part: MovedAnnouncements = client.send(Method::POST, "/backup/move", request).await?;
+        let body = MoveRequest { from: from.to_owned(), after: total.next };
+        let part = client.send(routes::MoveStore { body }).await?;
         total = MovedAnnouncements { copied: total.copied + part.copied, next: part.next };
         if total.next.is_none() {
             break;
@@ -38,8 +38,8 @@ pub async fn move_announcements(client: &Client, from: &str) -> anyhow::Result<(
 }
 
 pub(crate) async fn reclaim(client: &Client, yes: bool) -> anyhow::Result<()> {
-    let request = |dry_run| serde_json::to_string(&ReclaimRequest { dry_run });
-    let planned: Reclaimed = client.send(Method::POST, "/cluster/reclaim", request(true)?).await?;
+    let request = |dry_run| routes::ReclaimStores { body: ReclaimRequest { dry_run } };
+    let planned = client.send(request(true)).await?;
     eprintln!(
         "Cluster {} has taken over the stores, and has reported no call. It will count as replaced, and its runs and decisions since \
          its restore are lost. This cluster duplicates the messages and the times of schedules that it has handled meanwhile.\n",
@@ -47,5 +47,5 @@ pub(crate) async fn reclaim(client: &Client, yes: bool) -> anyhow::Result<()> {
     );
     confirm("Take the stores back?", yes)?;
     let print = |done: &Reclaimed| println!("This cluster owns its stores again. Stop cluster {}.", line(&done.from));
-    client.run(Method::POST, "/cluster/reclaim", request(false)?, print).await
+    client.run(request(false), print).await
 }

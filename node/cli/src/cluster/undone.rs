@@ -3,12 +3,12 @@
 use anyhow::ensure;
 use clap::Args;
 use quorate_model::admin::{DeletionStatus, ReleaseRequest, RestoreStatus, SkipRequest, UndoneEntry};
+use quorate_model::routes;
 use quorate_proto::FeatureLevels;
 use quorate_proto::stores::WAIVER_RISK;
 use quorate_service::backup::unknown_writes;
 use quorate_service::operations::unknown_announcements;
 use quorate_statemachine::undone::{UndoneKind, UndoneList};
-use reqwest::Method;
 
 use crate::client::{Client, point_to_checklist};
 use crate::organization::retention::preview_text;
@@ -42,20 +42,19 @@ pub struct Consent {
 
 pub async fn show(client: &Client) -> anyhow::Result<()> {
     let print = |status: &RestoreStatus| println!("{}\n{}", undone_text(status), hold_text(status));
-    client.run(Method::GET, "/restore", "", print).await?;
+    client.run(routes::ShowRestore {}, print).await?;
     point_to_checklist(client);
     Ok(())
 }
 
 /// Skips the items with these numbers, or else all that the release would repeat.
 pub async fn skip(client: &Client, mut numbers: Vec<u32>) -> anyhow::Result<()> {
-    let mut status: RestoreStatus = client.get("/restore").await?;
+    let mut status = client.send(routes::ShowRestore {}).await?;
     if numbers.is_empty() {
         numbers = repeats(&status).map(|item| item.number).collect();
     }
     for items in numbers.chunks(SKIPS_MAX) {
-        let request = serde_json::to_string(&SkipRequest { items: items.to_vec() })?;
-        status = client.send(Method::POST, "/restore/skip", request).await?;
+        status = client.send(routes::SkipRepeats { body: SkipRequest { items: items.to_vec() } }).await?;
     }
     client.print(&status, |status| {
         println!("Items skipped: {}. Items that will still be duplicated: {}.", numbers.len(), repeats(status).count());
@@ -63,16 +62,11 @@ pub async fn skip(client: &Client, mut numbers: Vec<u32>) -> anyhow::Result<()> 
 }
 
 pub async fn release(client: &Client, yes: bool, consent: &Consent) -> anyhow::Result<()> {
-    let status: RestoreStatus = client.get("/restore").await?;
+    let status = client.send(routes::ShowRestore {}).await?;
     ensure!(status.held, "the cluster is released already");
     eprintln!("{}\n", consequences(&status));
-    // Feature level 1 has no preview, and deletes nothing.
-    if let Ok(preview) = client.try_call(Method::GET, "/retention/preview", "".into()).await? {
-        eprintln!(
-            "{}\n",
-            preview_text(&serde_json::from_str(&preview)?, "If that is wrong, retention deletes too early.")
-        );
-    }
+    let preview = client.send(routes::PreviewRetention {}).await?;
+    eprintln!("{}\n", preview_text(&preview, "If that is wrong, retention deletes too early."));
     if consent.accept_data_loss {
         eprintln!(
             "With --accept-data-loss, a silent cluster counts as stopped. Ending maintenance mode also overrides each store that was emptied, and \
@@ -84,12 +78,11 @@ pub async fn release(client: &Client, yes: bool, consent: &Consent) -> anyhow::R
     let print = |deletion: &DeletionStatus| {
         println!("The cluster is released. {}", deletion.paused.as_deref().map_or_default(line));
     };
-    let (path, request) = match consent.replaces.clone() {
-        _ if consent.accept_data_loss => ("/restore/take-over", String::new()),
-        Some(replaces) => ("/restore/release", serde_json::to_string(&ReleaseRequest { replaces })?),
-        None => ("/retention/resume", String::new()),
-    };
-    client.run(Method::POST, path, request, print).await
+    match consent.replaces.clone() {
+        _ if consent.accept_data_loss => client.run(routes::TakeOver {}, print).await,
+        Some(replaces) => client.run(routes::ReleaseReplacing { body: ReleaseRequest { replaces } }, print).await,
+        None => client.run(routes::ResumeDeletion {}, print).await,
+    }
 }
 
 fn repeats(status: &RestoreStatus) -> impl Iterator<Item = &UndoneEntry> {

@@ -4,10 +4,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use clap::Args;
-use quorate_model::admin::{ErrorBody, Gate};
+use quorate_model::admin::{ErrorBody, Gate, GateQuery};
+use quorate_model::routes::{BASE_PATH, CheckClusterGate, Route};
 use reqwest::StatusCode;
 
-use crate::client::{Client, Connection, other_error};
+use crate::client::{Client, Connection, other_error, request};
 use crate::output::print_error_body;
 
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -60,11 +61,13 @@ impl Wait {
 
     /// A server that is away or still starting counts as a closed gate. Other errors would not go away.
     async fn check(&self, client: &Client) -> anyhow::Result<Gate> {
+        let can_stop = (!self.can_stop.is_empty()).then(|| self.stopped().join(","));
+        let path = request(CheckClusterGate { query: GateQuery { nodes: self.nodes, can_stop } })?.path;
         let request = if self.no_token {
-            client.http.get(format!("{}/gatez?{}", client.base_url.trim_end_matches("/admin/v1"), self.query()))
+            let probe = path.replacen(CheckClusterGate::PATH, "/gatez", 1);
+            client.http.get(format!("{}{probe}", client.base_url.trim_end_matches(BASE_PATH)))
         } else {
-            let token = client.token.text(&client.http).await?;
-            client.http.get(format!("{}/cluster/gate?{}", client.base_url, self.query())).bearer_auth(token)
+            client.http.get(format!("{}{path}", client.base_url)).bearer_auth(client.token.text(&client.http).await?)
         };
         let closed = |why: String| Gate { open: false, waiting_for: vec![why], warnings: Vec::new() };
         let answer = async {
@@ -95,11 +98,6 @@ impl Wait {
 
     fn stopped(&self) -> Vec<String> {
         self.can_stop.iter().map(u64::to_string).collect()
-    }
-
-    fn query(&self) -> String {
-        let stopped = (!self.can_stop.is_empty()).then(|| format!("canStop={}", self.stopped().join(",")));
-        self.nodes.map(|nodes| format!("nodes={nodes}")).into_iter().chain(stopped).collect::<Vec<_>>().join("&")
     }
 
     fn success_text(&self) -> String {

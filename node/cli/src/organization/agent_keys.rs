@@ -2,9 +2,9 @@
 
 use clap::{Args, Subcommand};
 use quorate_model::admin::{CreateKeyRequest, CreatedKey, KeyList, KeyRights, ListedKey, RevokedKey};
+use quorate_model::routes;
 use quorate_proto::agent_keys::TOKEN_PREFIX;
 use quorate_service::operations::{Operations, who};
-use reqwest::Method;
 
 use crate::client::Connection;
 use crate::output::terminal::{complete_table, relative};
@@ -69,10 +69,9 @@ impl AgentKeys {
         match self.command {
             AgentKeysCommand::Create { name, ttl, processes, starts, acts_for, publishes, cluster_status, backup } => {
                 let rights = KeyRights { processes, starts, acts_for, publishes, cluster_status, backup };
-                let body = serde_json::to_vec(&CreateKeyRequest { name, ttl, rights })?;
-                client.run(Method::POST, "/agent-keys", body, print_created).await
+                client.run(routes::CreateAgentKey { body: CreateKeyRequest { name, ttl, rights } }, print_created).await
             }
-            AgentKeysCommand::List => client.run(Method::GET, "/agent-keys", "", print_list).await,
+            AgentKeysCommand::List => client.run(routes::ListAgentKeys {}, print_list).await,
             AgentKeysCommand::Revoke { key } => {
                 // The secret must not get into a URL.
                 let id = key.trim().trim_start_matches(TOKEN_PREFIX).split('_').next().unwrap_or_default();
@@ -80,7 +79,7 @@ impl AgentKeys {
                 anyhow::ensure!(is_id, "give the id of the key, which quorate agent-keys list shows");
                 let print =
                     |RevokedKey { id }: &RevokedKey| println!("All nodes refuse the key {id} within five seconds.");
-                client.run(Method::DELETE, &format!("/agent-keys/{id}"), "", print).await
+                client.run(routes::RevokeAgentKey { key: id.to_owned() }, print).await
             }
         }
     }

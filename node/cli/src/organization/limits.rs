@@ -2,7 +2,7 @@
 
 use clap::Args;
 use quorate_model::admin::{LimitStatus, OrganizationLimits, size_text};
-use reqwest::Method;
+use quorate_model::routes;
 
 use crate::client::Connection;
 
@@ -20,7 +20,7 @@ pub struct Limits {
 impl Limits {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let client = self.connection.open()?;
-        client.run(Method::GET, "/limits", "", |limits| println!("{}", text(limits))).await
+        client.run(routes::ShowLimits {}, |limits| println!("{}", text(limits))).await
     }
 }
 

@@ -2,8 +2,8 @@
 
 use clap::{Args, Subcommand};
 use quorate_model::admin::{DeletionStatus, PauseDeletionRequest, RetentionPreview};
+use quorate_model::routes;
 use quorate_service::operations::{Operations, who};
-use reqwest::Method;
 
 use crate::client::{Client, Connection};
 use crate::output::terminal::{complete_table, confirm, plain};
@@ -49,13 +49,10 @@ impl Retention {
         let client = self.connection.open()?;
         match self.command {
             RetentionCommand::Preview => {
-                client
-                    .run(Method::GET, "/retention/preview", "", |preview| println!("{}", preview_with_pause(preview)))
-                    .await
+                client.run(routes::PreviewRetention {}, |preview| println!("{}", preview_with_pause(preview))).await
             }
             RetentionCommand::Pause { reason } => {
-                let request = serde_json::to_string(&PauseDeletionRequest { reason })?;
-                client.run(Method::POST, "/retention/pause", request, print_status).await
+                client.run(routes::PauseDeletion { body: PauseDeletionRequest { reason } }, print_status).await
             }
             RetentionCommand::Resume { yes } => resume(&client, yes).await,
         }
@@ -63,14 +60,14 @@ impl Retention {
 }
 
 async fn resume(client: &Client, yes: bool) -> anyhow::Result<()> {
-    let preview = preview_with_pause(&client.get("/retention/preview").await?);
+    let preview = preview_with_pause(&client.send(routes::PreviewRetention {}).await?);
     if client.json {
         eprintln!("{preview}");
     } else {
         println!("{preview}\n");
     }
     confirm("Is this time right, and may these runs be deleted?", yes)?;
-    client.run(Method::POST, "/retention/resume", "", print_status).await
+    client.run(routes::ResumeDeletion {}, print_status).await
 }
 
 fn print_status(status: &DeletionStatus) {

@@ -2,9 +2,8 @@
 
 use clap::Args;
 use quorate_model::admin::ActionLimits;
-use reqwest::Method;
+use quorate_model::routes;
 
-use crate::client::query::encode;
 use crate::client::{Client, point_to_checklist};
 use crate::output::suggestion::suggest;
 use crate::output::terminal::line;
@@ -29,9 +28,13 @@ impl Limits {
     }
 
     pub(crate) async fn send(&self, client: &Client) -> anyhow::Result<()> {
-        let name = encode(&self.name);
-        let (method, rest) = if self.confirm { (Method::POST, "/confirm") } else { (Method::GET, "") };
-        client.run(method, &format!("/processes/{name}/limits{rest}"), "", |limits| self.print(limits)).await
+        let process = self.name.clone();
+        let print = |limits: &ActionLimits| self.print(limits);
+        if self.confirm {
+            client.run(routes::ConfirmLimits { process }, print).await
+        } else {
+            client.run(routes::ShowActionLimits { process }, print).await
+        }
     }
 
     fn print(&self, limits: &ActionLimits) {

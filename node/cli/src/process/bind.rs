@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use quorate_model::admin::{AssignedTo, MapRequest, ReassignRequest, Version, VersionPage, WorkQuery};
+use quorate_model::admin::{AssignedTo, MapRequest, PageQuery, ReassignRequest, Version, WorkQuery};
+use quorate_model::routes;
 use quorate_model::shell::quote;
-use reqwest::Method;
 
 use crate::client::Client;
-use crate::client::query::encode;
 use crate::output::print_version;
 use crate::output::suggestion::suggest;
 use crate::output::terminal::line;
@@ -22,10 +21,9 @@ pub(super) async fn bind(
     reason: Option<String>,
 ) -> anyhow::Result<()> {
     anyhow::ensure!(reason.as_ref().is_none_or(|reason| !reason.trim().is_empty()), "--reassign: needs a reason");
-    let path = format!("/processes/{}/versions/{number}", encode(name));
-    let before: Version = client.get(&path).await?;
-    let body = serde_json::to_string(&MapRequest { roles })?;
-    let after: Version = client.send(Method::PUT, &format!("{path}/roles"), body).await?;
+    let before = client.send(routes::ShowVersion { process: name.to_owned(), version: number }).await?;
+    let body = MapRequest { roles };
+    let after = client.send(routes::MapRoles { process: name.to_owned(), version: number, body }).await?;
     client.print(&after, print_version)?;
     let changes = before.roles.iter().filter_map(|(role, from)| {
         let to = after.roles.get(role).filter(|to| *to != from)?;
@@ -57,7 +55,7 @@ pub(super) async fn preview(
     number: u32,
     roles: BTreeMap<String, String>,
 ) -> anyhow::Result<()> {
-    let before: Version = client.get(&format!("/processes/{}/versions/{number}", encode(name))).await?;
+    let before = client.send(routes::ShowVersion { process: name.to_owned(), version: number }).await?;
     let mut changes = Vec::new();
     for (role, to) in roles {
         let Some(from) = before.roles.get(&role).cloned() else {
@@ -116,7 +114,7 @@ impl Change<'_> {
             let selection = format!("--group {from} --process {name} --version {number} --role {}", quote(role));
             println!("  {}", suggest(format!("work reassign {selection} --to-group {to} --reason TEXT")));
         }
-        let page: VersionPage = client.get(&format!("/processes/{}?limit=100", encode(name))).await?;
+        let page = client.send(routes::ShowProcess { process: name.to_owned(), query: PageQuery::first(100) }).await?;
         let others = page.items.iter().filter(|other| other.roles.get(role).is_some_and(|group| group == self.from));
         for Version { version, .. } in others {
             println!("In version {version}, {role} is still {from}. To change that for its runs:");

@@ -6,19 +6,18 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
 use quorate_model::admin::{
-    Applied, ApplyRequest, ErrorBody, ErrorDetails, ScheduleList, ScheduleStatus, WebhookStatus,
+    Applied, ApplyRequest, BindingsFormat, BindingsQuery, ErrorBody, ErrorDetails, ScheduleStatus,
 };
 use quorate_model::bindings::{BindingsFile, Context, FILE_BYTES_MAX, read, text_of};
+use quorate_model::routes;
 use quorate_model::shell::quote;
 use quorate_proto::controls::Controls;
 use quorate_proto::released_texts::read_changed_role;
-use reqwest::Method;
 use serde_json::json;
 
 use super::all_processes;
 use super::file::{ProcessFile, texts};
 use crate::client::Client;
-use crate::client::query::encode;
 use crate::output::suggestion::suggest;
 use crate::output::terminal::{confirm, is_interactive};
 use crate::output::{print_error_body, print_file, print_unapproved_writes};
@@ -97,7 +96,7 @@ impl Apply {
             items.push(applied);
         }
         for name in missing.iter().filter(|_| self.retire_missing && !self.dry_run) {
-            client.call(Method::POST, &format!("/processes/{}/retire", encode(name)), "").await?;
+            client.send(routes::RetireProcess { process: name.clone() }).await?;
         }
         let result = json!({ "dryRun": self.dry_run, "items": items, "withoutFolder": missing });
         client.print(&result, |_| self.print_missing(&missing))
@@ -165,19 +164,18 @@ impl Apply {
                 Ok((name, _)) if plans.iter().any(|(_, plan)| plan.process == name) => {
                     vec![format!("another folder has the process {name}, too; name only one")]
                 }
-                Ok((name, request)) => match client
-                    .try_call(Method::POST, &apply_path(&name), serde_json::to_vec(&request)?.into())
-                    .await?
-                {
-                    Ok(answer) => {
-                        plans.push((request, serde_json::from_str(&answer)?));
-                        Vec::new()
+                Ok((process, request)) => {
+                    match client.try_send(routes::ApplyProcess { process, body: request.clone() }).await? {
+                        Ok(plan) => {
+                            plans.push((request, plan));
+                            Vec::new()
+                        }
+                        Err(ErrorBody { error: refusal }) => {
+                            error.code = refusal.code;
+                            [vec![refusal.message], refusal.issues].concat()
+                        }
                     }
-                    Err(ErrorBody { error: refusal }) => {
-                        error.code = refusal.code;
-                        [vec![refusal.message], refusal.issues].concat()
-                    }
-                },
+                }
             };
             error.issues.extend(issues.iter().map(|issue| format!("{}: {issue}", folder.display())));
         }
@@ -187,22 +185,26 @@ impl Apply {
 
 impl Bindings {
     pub async fn run(&self, client: &Client) -> anyhow::Result<()> {
-        let path = format!("/processes/{}/bindings", encode(&self.name));
-        let (query, text) = match (&self.set, &self.confirm) {
-            (Some(file), _) => (String::new(), read_bindings(file)?),
-            (None, Some(id)) => (format!("&confirm={}", encode(id)), "{}".to_owned()),
+        let text = match (&self.set, &self.confirm) {
+            (Some(file), _) => read_bindings(file)?,
+            (None, Some(_)) => "{}".to_owned(),
             (None, None) => {
-                let text = client.call(Method::GET, &format!("{path}?yaml={}", !client.json), "").await?;
+                let query = BindingsFormat { yaml: !client.json };
+                let text = client.send(routes::ShowBindings { process: self.name.clone(), query }).await?.0;
                 print_file(&format!("{}\n", text.trim_end()));
                 return Ok(());
             }
         };
+        let request = |dry_run| routes::SetBindings {
+            process: self.name.clone(),
+            query: BindingsQuery { dry_run, confirm: self.confirm.clone(), ..BindingsQuery::default() },
+            body: routes::BindingsUpload(text.clone().into_bytes()),
+        };
         // The answer to a repeated request has no details, so they come from a dry run.
-        let mut applied: Applied =
-            client.send(Method::PUT, &format!("{path}?dryRun=true{query}"), text.clone()).await?;
+        let mut applied = client.send(request(true)).await?;
         if !self.dry_run {
             ask_first(&applied, self.yes)?;
-            let done: Applied = client.send(Method::PUT, &format!("{path}?dryRun=false{query}"), text).await?;
+            let done = client.send(request(false)).await?;
             applied = if done.changes.is_empty() { applied } else { done };
         }
         client.print(&applied, |applied| print_applied(applied, self.dry_run))
@@ -211,8 +213,8 @@ impl Bindings {
 
 /// `planned` is the result of the dry run of `request`.
 async fn apply_plan(client: &Client, request: ApplyRequest, planned: Applied) -> anyhow::Result<Applied> {
-    let body = serde_json::to_string(&ApplyRequest { dry_run: false, ..request })?;
-    let applied: Applied = client.send(Method::POST, &apply_path(&planned.process), body).await?;
+    let body = ApplyRequest { dry_run: false, ..request };
+    let applied = client.send(routes::ApplyProcess { process: planned.process.clone(), body }).await?;
     if applied.changes.is_empty() {
         // The answer to a repeated request has no details.
         return Ok(Applied { version: applied.version, created: applied.created, ..planned });
@@ -223,14 +225,9 @@ async fn apply_plan(client: &Client, request: ApplyRequest, planned: Applied) ->
 /// A new process may be a renamed one. This finds the schedules and webhooks that `former` has under the same names.
 async fn left_behind(client: &Client, new: &Applied, former: &str, is_retired: bool) -> Vec<String> {
     let has = |start: String| new.changes.iter().any(|line| line.starts_with(&start));
-    let fetch = async |section: &str, route: &str| {
-        let path = format!("/processes/{}/{route}", encode(former));
-        has(format!("{section}.")).then_some(())?;
-        client.try_call(Method::GET, &path, "".into()).await.ok()?.ok()
-    };
     let mut lines = Vec::new();
     let schedules =
-        fetch("schedules", "schedules").await.and_then(|text| serde_json::from_str::<ScheduleList>(&text).ok());
+        read_if(has("schedules.".to_owned()), client, routes::ListSchedules { process: former.to_owned() }).await;
     for ScheduleStatus { name, state, .. } in schedules.into_iter().flat_map(|list| list.items) {
         let effect = match state.as_str() {
             _ if !has(format!("schedules.{name}:")) => continue,
@@ -241,13 +238,18 @@ async fn left_behind(client: &Client, new: &Applied, former: &str, is_retired: b
         lines.push(format!("{former} has no folder, and its schedule {name} {effect}"));
     }
     let webhooks =
-        fetch("inbound", "webhooks").await.and_then(|text| serde_json::from_str::<WebhookStatus>(&text).ok());
+        read_if(has("inbound.".to_owned()), client, routes::ShowWebhooks { process: former.to_owned() }).await;
     for webhook in webhooks.into_iter().flat_map(|status| status.inbound) {
         if has(format!("inbound.{}:", webhook.name)) {
             lines.push(format!("{former} has no folder, and senders still call its webhook {}", webhook.url));
         }
     }
     lines
+}
+
+/// Returns `None` for any failure, since the answer is only for a warning.
+async fn read_if<R: routes::Route>(is_needed: bool, client: &Client, route: R) -> Option<R::Answer> {
+    if is_needed { client.try_send(route).await.ok()?.ok() } else { None }
 }
 
 fn refuse_consequences(plans: &[(ApplyRequest, Applied)], json: bool) -> anyhow::Result<()> {
@@ -298,10 +300,6 @@ pub fn read_offline(file: &[u8], process: &agentprocess::Process) -> anyhow::Res
         Ok((file, warnings)) => Ok((file, texts(&warnings))),
         Err(issues) => bail!("The {FILE_NAME} is invalid. Fix all issues.\n{}", texts(&issues).join("\n")),
     }
-}
-
-fn apply_path(process: &str) -> String {
-    format!("/processes/{}/apply", encode(process))
 }
 
 /// Whether another file of a folder without a `bindings.yaml` was probably meant to be that.

@@ -2,14 +2,13 @@
 
 use anyhow::ensure;
 use clap::Args;
-use quorate_model::admin::{ProcessFigures, RunPage};
+use quorate_model::admin::{FigureRunsQuery, FiguresQuery, ProcessFigures, RunPage};
 use quorate_model::figures::csv;
 use quorate_model::figures::summary::{headlines, limits};
 use quorate_model::figures::tables::{Table, open_work, parts, warnings};
-use reqwest::Method;
+use quorate_model::routes;
 
 use crate::client::Client;
-use crate::client::query::encode;
 use crate::output::print_file;
 use crate::output::terminal::{column_width, line, table};
 
@@ -43,21 +42,13 @@ pub(super) struct Figures {
 impl Figures {
     pub(super) async fn run(self, client: &Client) -> anyhow::Result<()> {
         ensure!(!(self.csv && client.json), "use either --csv or --json");
-        let list = if self.runs.is_some() { "/runs" } else { "" };
-        let given = [
-            ("version", self.version.map(|number| number.to_string())),
-            ("allVersions", self.all_versions.then(|| "true".to_owned())),
-            ("from", self.from),
-            ("to", self.to),
-            ("figure", self.runs),
-            ("cursor", self.cursor),
-        ];
-        let given = given.into_iter().filter_map(|(name, value)| Some(format!("{name}={}", encode(&value?))));
-        let path = format!("/processes/{}/figures{list}?{}", encode(&self.name), given.collect::<Vec<_>>().join("&"));
-        if !list.is_empty() {
-            return client.run(Method::GET, &path, "", print_runs).await;
+        let Self { name: process, version, all_versions, from, to, cursor, .. } = self;
+        if let Some(figure) = self.runs {
+            let query = FigureRunsQuery { figure, version, all_versions, from, to, cursor };
+            return client.run(routes::ListFigureRuns { process, query }, print_runs).await;
         }
-        let figures: ProcessFigures = client.get(&path).await?;
+        let query = FiguresQuery { version, all_versions, from, to };
+        let figures = client.send(routes::ShowFigures { process, query }).await?;
         if self.csv {
             print_file(&csv(&figures));
         } else {

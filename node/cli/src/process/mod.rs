@@ -18,17 +18,16 @@ use std::path::{Path, PathBuf};
 
 use agentprocess::map::{self, MapOptions};
 use clap::{Args, Subcommand};
-use quorate_model::admin::{Draft, ImportRequest, ProcessPage, PublishRequest, Version, VersionPage};
+use quorate_model::admin::{ImportQuery, ImportRequest, PageQuery, ProcessPage, PublishRequest, Version, VersionPage};
 use quorate_model::bindings::{WritingTools, map_notes};
+use quorate_model::routes;
 use quorate_model::view::instruction::in_utc;
 use quorate_service::operations::{Operations, who};
-use reqwest::Method;
 
 use self::bind::bind;
 use self::bindings::{bindings_in, warn_of_unread_bindings};
 use self::file::ProcessFile;
 use self::rehearse::Try;
-use crate::client::query::encode;
 use crate::client::{Client, Connection};
 use crate::output::suggestion::suggest;
 use crate::output::terminal::{confirm, is_interactive};
@@ -206,30 +205,28 @@ impl Process {
                     None => current_hash(&client, &name).await?,
                 };
                 let has_roles = !roles.is_empty();
-                let request = PublishRequest { roles: role_map(roles)?, escalations, hash: Some(hash) };
-                let (path, body) = (format!("/processes/{}/publish", encode(&name)), serde_json::to_string(&request)?);
-                client.run(Method::POST, &path, body, |published| print_published(published, has_roles)).await
+                let body = PublishRequest { roles: role_map(roles)?, escalations, hash: Some(hash) };
+                let publish = routes::PublishDraft { process: name, body };
+                client.run(publish, |published| print_published(published, has_roles)).await
             }
             ProcessCommand::Backtest(backtest) => Box::pin(backtest.run(&self.connection)).await,
             ProcessCommand::Limits(limits) => limits.run(&client()?).await,
             ProcessCommand::Figures(figures) => figures.run(&client()?).await,
             ProcessCommand::List { drafts: true } => {
-                client()?.run(Method::GET, "/drafts?limit=100", "", print_drafts).await
+                client()?.run(routes::ListDrafts { query: PageQuery::first(100) }, print_drafts).await
             }
             ProcessCommand::List { drafts: false } => list(&client()?).await,
             ProcessCommand::Show { name, source: Some(version), .. } => {
-                let path = format!("/processes/{}/versions/{version}/source", encode(&name));
-                let source = client()?.call(Method::GET, &path, "").await?;
+                let source = client()?.send(routes::ShowVersionSource { process: name, version }).await?.0;
                 self.connection.ignore_json("--source prints the file as it is");
                 print_file(&source);
                 Ok(())
             }
             ProcessCommand::Show { name, draft: true, .. } => {
-                client()?.run(Method::GET, &format!("/drafts/{}", encode(&name)), "", print_draft).await
+                client()?.run(routes::ShowDraft { process: name }, print_draft).await
             }
             ProcessCommand::Show { name, .. } => {
-                let path = format!("/processes/{}?limit=100", encode(&name));
-                client()?.run(Method::GET, &path, "", print_versions).await
+                client()?.run(routes::ShowProcess { process: name, query: PageQuery::first(100) }, print_versions).await
             }
             ProcessCommand::Bind { name, version, roles, dry_run: true, .. } => {
                 self::bind::preview(&client()?, &name, version, role_map(roles)?).await
@@ -237,8 +234,8 @@ impl Process {
             ProcessCommand::Bind { name, version, roles, reassign, .. } => {
                 bind(&client()?, &name, version, role_map(roles)?, reassign).await
             }
-            ProcessCommand::Retire { name, version } => set_retired(&client()?, &name, version, "retire").await,
-            ProcessCommand::Restore { name, version } => set_retired(&client()?, &name, version, "restore").await,
+            ProcessCommand::Retire { name, version } => set_retired(&client()?, &name, version, true).await,
+            ProcessCommand::Restore { name, version } => set_retired(&client()?, &name, version, false).await,
         }
     }
 }
@@ -249,19 +246,19 @@ async fn import(client: &Client, path: &Path) -> anyhow::Result<()> {
     if path.is_dir()
         && let Some(bindings) = bindings_in(path)?
     {
-        let route = format!("/drafts/{}", encode(&file.document(client.json)?.process.name));
-        let request = ImportRequest { source: String::from_utf8(file.bytes)?, bindings };
-        return client.run(Method::PUT, &route, serde_json::to_string(&request)?, print_draft).await;
+        let process = file.document(client.json)?.process.name;
+        let body = ImportRequest { source: String::from_utf8(file.bytes)?, bindings };
+        return client.run(routes::ImportWithBindings { process, body }, print_draft).await;
     }
     // The server checks the file.
     let ProcessFile { bytes, folder } = file;
-    let query = folder.map_or_else(String::new, |folder| format!("?folder={}", encode(&folder)));
-    client.run(Method::POST, &format!("/drafts{query}"), bytes, print_draft).await
+    let body = routes::ProcessUpload(bytes);
+    client.run(routes::ImportDraft { query: ImportQuery { folder }, body }, print_draft).await
 }
 
 /// Prints the draft too, so that the operator sees what is published.
 async fn current_hash(client: &Client, name: &str) -> anyhow::Result<String> {
-    let draft: Draft = client.get(&format!("/drafts/{}", encode(name))).await?;
+    let draft = client.send(routes::ShowDraft { process: name.to_owned() }).await?;
     if !client.json {
         println!("Draft of {name} with content hash {}, imported by {}", draft.hash, draft.importer());
         draft.bindings.iter().for_each(print_draft_bindings);
@@ -278,8 +275,8 @@ async fn current_hash(client: &Client, name: &str) -> anyhow::Result<String> {
 pub(crate) async fn all_processes(client: &Client) -> anyhow::Result<ProcessPage> {
     let mut all = ProcessPage { items: Vec::new(), next: None };
     loop {
-        let after = all.next.as_deref().map_or_else(String::new, |after| format!("&after={}", encode(after)));
-        let page: ProcessPage = client.get(&format!("/processes?limit=100{after}")).await?;
+        let query = PageQuery { after: all.next, limit: Some(100) };
+        let page = client.send(routes::ListProcesses { query }).await?;
         all.items.extend(page.items);
         all.next = page.next;
         if all.next.is_none() {
@@ -304,22 +301,29 @@ async fn list(client: &Client) -> anyhow::Result<()> {
 }
 
 /// Retires or restores a process or a version. `action` is `retire` or `restore`.
-async fn set_retired(client: &Client, name: &str, version: Option<u32>, action: &str) -> anyhow::Result<()> {
+async fn set_retired(client: &Client, name: &str, version: Option<u32>, retired: bool) -> anyhow::Result<()> {
+    let process = name.to_owned();
     if let Some(number) = version {
-        let path = format!("/processes/{}/versions/{number}/{action}", encode(name));
         let print_state = |version: &Version| {
             println!("version {number} of {name} is {}", if version.retired { "retired" } else { "active" });
-            if action == "retire" {
+            if retired {
                 let find = suggest(format!("runs find --process {name} --version {number} --state open"));
                 println!("Its runs continue. To see them: {find}");
             }
         };
-        return client.run(Method::POST, &path, "", print_state).await;
+        return if retired {
+            client.run(routes::RetireVersion { process, version: number }, print_state).await
+        } else {
+            client.run(routes::RestoreVersion { process, version: number }, print_state).await
+        };
     }
-    let path = format!("/processes/{}/{action}", encode(name));
     let print_state =
         |page: &VersionPage| println!("{} is {}", page.process, if page.retired { "retired" } else { "active" });
-    client.run(Method::POST, &path, "", print_state).await
+    if retired {
+        client.run(routes::RetireProcess { process }, print_state).await
+    } else {
+        client.run(routes::RestoreProcess { process }, print_state).await
+    }
 }
 
 fn parse_role(text: &str) -> Result<(String, String), String> {

@@ -2,12 +2,11 @@
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use quorate_model::admin::{ScheduleList, ScheduleStatus, ScheduledRun};
+use quorate_model::admin::{RunScheduleQuery, ScheduleList, ScheduleStatus, ScheduledRun};
+use quorate_model::routes;
 use quorate_service::operations::{Operations, who};
-use reqwest::Method;
 
 use crate::client::Connection;
-use crate::client::query::encode;
 use crate::output::terminal::{complete_table, line, table};
 
 /// Show, pause and run the schedules in the bindings of a process
@@ -60,33 +59,27 @@ struct Named {
     schedule: String,
 }
 
-impl Named {
-    fn path(&self, action: &str) -> String {
-        format!("{}/{}/{action}", list_path(&self.process), encode(&self.schedule))
-    }
-}
-
-fn list_path(process: &str) -> String {
-    format!("/processes/{}/schedules", encode(process))
-}
-
 impl Schedules {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let client = self.connection.open()?;
         match self.command {
-            SchedulesCommand::List { process } => client.run(Method::GET, &list_path(&process), "", print_list).await,
+            SchedulesCommand::List { process } => client.run(routes::ListSchedules { process }, print_list).await,
             SchedulesCommand::Show(Named { process, schedule }) => {
-                let list: ScheduleList = client.get(&list_path(&process)).await?;
+                let list = client.send(routes::ListSchedules { process: process.clone() }).await?;
                 let found = list.items.iter().find(|item| item.name == schedule);
                 let hint = || format!("no such schedule; list them with: quorate schedules list {process}");
                 client.print(found.with_context(hint)?, print_details)
             }
-            SchedulesCommand::Pause(named) => client.run(Method::POST, &named.path("pause"), "", print_state).await,
-            SchedulesCommand::Resume(named) => client.run(Method::POST, &named.path("resume"), "", print_state).await,
-            SchedulesCommand::Run { named, at } => {
-                let query = at.map_or_default(|at| format!("?at={}", encode(&at)));
+            SchedulesCommand::Pause(Named { process, schedule }) => {
+                client.run(routes::PauseSchedule { process, name: schedule }, print_state).await
+            }
+            SchedulesCommand::Resume(Named { process, schedule }) => {
+                client.run(routes::ResumeSchedule { process, name: schedule }, print_state).await
+            }
+            SchedulesCommand::Run { named: Named { process, schedule }, at } => {
+                let query = RunScheduleQuery { at };
                 let print_run = |started: &ScheduledRun| println!("Started run {}", line(&started.run));
-                client.run(Method::POST, &named.path(&format!("run{query}")), "", print_run).await
+                client.run(routes::RunSchedule { process, name: schedule, query }, print_run).await
             }
         }
     }

@@ -2,8 +2,8 @@
 
 use clap::{Args, Subcommand};
 use quorate_model::admin::{InboundStatus, OutboundStatus, WebhookStatus};
+use quorate_model::routes;
 use quorate_service::operations::{Operations, who};
-use reqwest::Method;
 
 use crate::client::Connection;
 use crate::output::terminal::{complete_table, line, relative};
@@ -58,18 +58,15 @@ impl Webhooks {
                 self.connection.ignore_server();
                 delivery.run(self.connection.json)
             }
-            WebhooksCommand::Show { process } => {
-                client()?.run(Method::GET, &format!("/processes/{process}/webhooks"), "", print_status).await
-            }
+            WebhooksCommand::Show { process } => client()?.run(routes::ShowWebhooks { process }, print_status).await,
             WebhooksCommand::Retry { process, webhook } => {
-                let path = format!("/processes/{process}/webhooks/{webhook}/retry");
                 let show = crate::output::suggestion::suggest(format!("webhooks show {process}"));
                 let print = |_: &WebhookStatus| println!("The waiting messages are being sent. For the result: {show}");
-                client()?.run(Method::POST, &path, "", print).await
+                client()?.run(routes::RetryWebhook { process, name: webhook }, print).await
             }
             WebhooksCommand::Discard { process, webhook, message } => {
-                let path = format!("/processes/{process}/webhooks/{webhook}/messages/{message}");
-                client()?.run(Method::DELETE, &path, "", |_: &WebhookStatus| println!("Discarded {message}")).await
+                let discard = routes::DiscardMessage { process, name: webhook, message: message.clone() };
+                client()?.run(discard, |_: &WebhookStatus| println!("Discarded {message}")).await
             }
         }
     }

@@ -2,8 +2,8 @@
 
 use clap::{Args, Subcommand};
 use quorate_model::admin::{WritePauseList, WritesChange, WritesChanged};
+use quorate_model::routes;
 use quorate_service::operations::{Operations, who};
-use reqwest::Method;
 
 use crate::client::Connection;
 use crate::output::terminal::{complete_table, line};
@@ -64,11 +64,11 @@ struct Scope {
 }
 
 impl Change {
-    fn body(self) -> serde_json::Result<String> {
+    fn body(self) -> WritesChange {
         let Scope { process, tool, agent, .. } = self.scope;
         let named = [("process", process), ("tool", tool), ("agent", agent)];
         let (scope, name) = named.into_iter().find(|(_, name)| name.is_some()).unwrap_or(("organization", None));
-        serde_json::to_string(&WritesChange { scope: scope.to_owned(), name, reason: self.reason })
+        WritesChange { scope: scope.to_owned(), name, reason: self.reason }
     }
 }
 
@@ -76,13 +76,11 @@ impl Writes {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let client = self.connection.open()?;
         match self.command {
-            WritesCommand::Pause(change) => {
-                client.run(Method::POST, "/writes/pause", change.body()?, print_change).await
-            }
+            WritesCommand::Pause(change) => client.run(routes::PauseWrites { body: change.body() }, print_change).await,
             WritesCommand::Resume(change) => {
-                client.run(Method::POST, "/writes/resume", change.body()?, print_change).await
+                client.run(routes::ResumeWrites { body: change.body() }, print_change).await
             }
-            WritesCommand::List => client.run(Method::GET, "/writes/pauses", "", print_list).await,
+            WritesCommand::List => client.run(routes::ListPauses {}, print_list).await,
         }
     }
 }

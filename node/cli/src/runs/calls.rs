@@ -2,8 +2,8 @@
 
 use anyhow::ensure;
 use clap::{Args, Subcommand};
-use quorate_model::admin::{CallPage, ListedCall};
-use reqwest::{Method, Url};
+use quorate_model::admin::{CallPage, CallQuery, ListedCall};
+use quorate_model::routes;
 
 use crate::client::{Client, Connection};
 use crate::output::print_file;
@@ -33,7 +33,7 @@ enum CallsCommand {
     List(List),
 }
 
-#[derive(Args)]
+#[derive(Args, Clone)]
 struct List {
     /// Only the calls with these words in their arguments, such as a recipient
     #[arg(long, value_name = "WORDS")]
@@ -78,7 +78,7 @@ impl Calls {
             return client.print(&list.read(&client).await?, print_calls);
         }
         ensure!(!client.json, "use either --csv or --json");
-        let text = client.call(Method::GET, &format!("/calls/csv?{}", list.query(&client, None, None)?), "").await?;
+        let text = client.send(routes::ExportCalls { query: list.query(None, None) }).await?.0;
         // Reading a response as text can drop its byte order mark.
         print_file(&format!("\u{feff}{}", text.trim_start_matches('\u{feff}')));
         Ok(())
@@ -86,30 +86,16 @@ impl Calls {
 }
 
 impl List {
-    fn query(&self, client: &Client, cursor: Option<&String>, limit: Option<usize>) -> anyhow::Result<String> {
-        let limit = limit.map(|limit| limit.to_string());
-        let given = [
-            ("q", self.search.as_ref()),
-            ("process", self.process.as_ref()),
-            ("tool", self.tool.as_ref()),
-            ("agent", self.agent.as_ref()),
-            ("approver", self.approver.as_ref()),
-            ("outcome", self.outcome.as_ref()),
-            ("since", self.since.as_ref()),
-            ("until", self.until.as_ref()),
-            ("cursor", cursor),
-            ("limit", limit.as_ref()),
-        ];
-        let given = given.into_iter().filter_map(|(name, value)| Some((name, value?)));
-        Ok(Url::parse_with_params(&client.base_url, given)?.query().unwrap_or_default().to_owned())
+    fn query(&self, cursor: Option<String>, limit: Option<usize>) -> CallQuery {
+        let Self { search: q, process, tool, agent, approver, outcome, since, until, .. } = self.clone();
+        CallQuery { q, process, tool, agent, approver, outcome, since, until, cursor, limit }
     }
 
     async fn read(&self, client: &Client) -> anyhow::Result<CallPage> {
         let mut all = CallPage { next: self.cursor.clone(), ..CallPage::default() };
         for _ in 0..PAGES_MAX {
             let limit = (usize::from(self.limit) - all.items.len()).min(PAGE_CALLS_MAX);
-            let page: CallPage =
-                client.get(&format!("/calls?{}", self.query(client, all.next.as_ref(), Some(limit))?)).await?;
+            let page = client.send(routes::ListCalls { query: self.query(all.next, Some(limit)) }).await?;
             all.items.extend(page.items);
             all.people.extend(page.people);
             all.next = page.next;

@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
+use quorate_model::routes::Request;
 use reqwest::{Method, Url};
 use serde_json::value::RawValue;
 
@@ -36,6 +37,6 @@ impl RunChoice {
         url.path_segments_mut().ok().context("the server needs an HTTP address")?.pop_if_empty().pop().extend(path);
         url.set_query(self.test.then_some("mode=test"));
         let client = Client { base_url: url.into(), token: mcp.token.clone(), json: mcp.json, http: mcp.http.clone() };
-        client.send(method, "", body).await
+        Ok(RawValue::from_string(client.call(Request { method, path: String::new(), body: body.into_bytes() }).await?)?)
     }
 }

@@ -6,10 +6,10 @@ use quorate_model::admin::{
     EndClaimRequest, EndedClaim, EscalationGroup, EscalationGroups, FreeCallRequest, FreedCall, ReturnGroupRequest,
     ReturnedGroup,
 };
+use quorate_model::routes;
 use quorate_model::sentence::quantity;
 use quorate_proto::RunId;
 use quorate_service::operations::{Operations, who};
-use reqwest::Method;
 
 use crate::client::Client;
 use crate::output::suggestion::suggest;
@@ -55,11 +55,12 @@ impl FreeCall {
         let Self { run, step, call, reason, yes } = self;
         let run = run_id(&run)?;
         confirm(&format!("Free call {call} of step {step}? If it took effect, that effect can happen twice."), yes)?;
-        let request = serde_json::to_string(&FreeCallRequest { step, call, reason })?;
+        let body = serde_json::to_vec(&FreeCallRequest { step, call, reason })?;
         let print = |freed: &FreedCall| {
             println!("Call {} no longer counts. Step {} can execute another.", freed.call, freed.step);
         };
-        client.run(Method::POST, &format!("/runs/{run}/free-call"), request, print).await
+        let request = routes::Request { method: reqwest::Method::POST, path: format!("/runs/{run}/free-call"), body };
+        client.print(&serde_json::from_str(&client.call(request).await?)?, print)
     }
 }
 
@@ -101,7 +102,7 @@ pub(crate) struct EndClaim {
 impl GiveBack {
     pub(crate) async fn run(self, client: &Client) -> anyhow::Result<()> {
         match self {
-            Self::Escalations => client.run(Method::GET, "/escalations", "", print_groups).await,
+            Self::Escalations => client.run(routes::ListEscalationGroups {}, print_groups).await,
             Self::Return(command) => command.run(client).await,
             Self::EndClaim(command) => command.run(client).await,
             Self::FreeCall(command) => command.run(client).await,
@@ -143,7 +144,7 @@ fn steps(count: usize) -> String {
 impl Return {
     async fn run(self, client: &Client) -> anyhow::Result<()> {
         let Self { group, note, limit, dry_run, yes } = self;
-        let listed: EscalationGroups = client.get("/escalations").await?;
+        let listed = client.send(routes::ListEscalationGroups {}).await?;
         let group = listed.groups.into_iter().find(|listed| listed.id == group).with_context(|| {
             format!("no open escalation is in the group {group}; to see the groups: {}", suggest("runs escalations"))
         })?;
@@ -156,8 +157,8 @@ impl Return {
         let send = async |limit| -> anyhow::Result<ReturnedGroup> {
             // Steps that fail again meanwhile stay escalated.
             let (note, until) = (note.clone().unwrap_or_default(), Some(group.last.clone()));
-            let request = serde_json::to_string(&ReturnGroupRequest { note, until, limit: Some(limit), dry_run })?;
-            client.send(Method::POST, &format!("/escalations/{}/return", group.id), request).await
+            let body = ReturnGroupRequest { note, until, limit: Some(limit), dry_run };
+            client.send(routes::ReturnGroup { group: group.id.clone(), body }).await
         };
         let mut cause = format!("{} of {}: “{}”", line(&group.step), line(&group.process), line(&group.note));
         if !group.tool_calls.is_empty() {
@@ -219,17 +220,18 @@ impl EndClaim {
     async fn run(self, client: &Client) -> anyhow::Result<()> {
         let Self { run, step, reason, dry_run, yes } = self;
         let id = run_id(&run)?;
-        let (path, reason) = (format!("/runs/{id}/end-claim"), reason.unwrap_or_default());
-        let request = |holder, dry_run| {
-            serde_json::to_string(&EndClaimRequest { step: step.clone(), holder, reason: reason.clone(), dry_run })
+        let reason = reason.unwrap_or_default();
+        let request = |holder, dry_run| routes::EndClaim {
+            run: id.to_string(),
+            body: EndClaimRequest { step: step.clone(), holder, reason: reason.clone(), dry_run },
         };
-        let held: EndedClaim = client.send(Method::POST, &path, request(None, true)?).await?;
+        let held = client.send(request(None, true)).await?;
         let holder = line(held.holder.as_deref().unwrap_or_default());
         if dry_run {
             return client.print(&held, |_| println!("{holder} holds step {step}. Nothing was changed."));
         }
         confirm(&format!("End the claim of {holder}? If it still works, the step's effects can happen twice."), yes)?;
         let print_result = |_: &EndedClaim| println!("The claim of {holder} has ended. Step {step} is ready again.");
-        client.run(Method::POST, &path, request(held.holder, false)?, print_result).await
+        client.run(request(held.holder, false), print_result).await
     }
 }

@@ -16,6 +16,7 @@ mod watch;
 use agentprocess::json::Object;
 use clap::{Args, Subcommand, ValueEnum};
 use quorate_model::admin::{EraseRunRequest, ErasedRun, EscalateRequest, EscalatedStep, HoldRequest, LegalHold};
+use quorate_model::routes;
 use quorate_model::view::{AsView, RunView};
 use quorate_service::operations::{Operations, who};
 use quorate_views::run::ListedRun;
@@ -197,8 +198,8 @@ impl Runs {
             RunsCommand::Watch { run } => watch(&tools().await?, &run).await,
             RunsCommand::Cancel { run, reason, yes } => cancel(&tools().await?, &run, &reason, yes).await,
             RunsCommand::Escalate(escalate) => escalate.run(&self.connection).await,
-            RunsCommand::Hold(hold) => hold.run(&self.connection, "hold").await,
-            RunsCommand::Release(hold) => hold.run(&self.connection, "release").await,
+            RunsCommand::Hold(hold) => hold.run(&self.connection, true).await,
+            RunsCommand::Release(hold) => hold.run(&self.connection, false).await,
             RunsCommand::Erase(erase) => erase.run(&self.connection).await,
             RunsCommand::Repair(repair) => repair.run(&self.connection.open()?).await,
             RunsCommand::Settle(command) => command.run(&self.connection.open()?).await,
@@ -303,18 +304,18 @@ async fn cancel(mcp: &Mcp, run: &str, reason: &str, yes: bool) -> anyhow::Result
 impl Escalate {
     async fn run(self, connection: &Connection) -> anyhow::Result<()> {
         let Self { run, step, reason } = self;
-        let request = serde_json::to_string(&EscalateRequest { step, reason })?;
+        let body = EscalateRequest { step, reason };
         let print_result =
             |done: &EscalatedStep| println!("Step {} of run {} now waits for a person.", done.step, done.run);
-        connection.open()?.run(Method::POST, &format!("/runs/{run}/escalate"), request, print_result).await
+        connection.open()?.run(routes::EscalateStep { run, body }, print_result).await
     }
 }
 
 impl Hold {
     /// Sets or releases a legal hold. `path` is `hold` or `release`.
-    async fn run(self, connection: &Connection, path: &str) -> anyhow::Result<()> {
-        let Self { run, reason } = self;
-        let request = serde_json::to_string(&HoldRequest { reason })?;
+    async fn run(self, connection: &Connection, held: bool) -> anyhow::Result<()> {
+        let run = self.run;
+        let body = HoldRequest { reason: self.reason };
         let print_result = |hold: &LegalHold| {
             if hold.held {
                 println!("Run {} is kept until its legal hold is released.", hold.run);
@@ -322,21 +323,28 @@ impl Hold {
                 println!("Run {} has no legal hold any more.", hold.run);
             }
         };
-        connection.open()?.run(Method::POST, &format!("/runs/{run}/{path}"), request, print_result).await
+        let client = connection.open()?;
+        if held {
+            client.run(routes::HoldRun { run, body }, print_result).await
+        } else {
+            client.run(routes::ReleaseRun { run, body }, print_result).await
+        }
     }
 }
 
 impl Erase {
     async fn run(self, connection: &Connection) -> anyhow::Result<()> {
         let Self { run, reason, dry_run, yes } = self;
-        let (client, path, reason) = (connection.open()?, format!("/runs/{run}/erase"), reason.unwrap_or_default());
-        let request = |dry_run| serde_json::to_string(&EraseRunRequest { reason: reason.clone(), dry_run });
-        let checked: ErasedRun = client.send(Method::POST, &path, request(true)?).await?;
+        let client = connection.open()?;
+        let reason = reason.unwrap_or_default();
+        let request =
+            |dry_run| routes::EraseRun { run: run.clone(), body: EraseRunRequest { reason: reason.clone(), dry_run } };
+        let checked = client.send(request(true)).await?;
         if dry_run {
             return client.print(&checked, |_| println!("Run {run} can be erased. Nothing was changed."));
         }
         confirm(&format!("Erase run {run} with its files? This cannot be undone."), yes)?;
         let print_result = |_: &ErasedRun| println!("Run {run} is erased. Backups keep it until they expire.");
-        client.run(Method::POST, &path, request(false)?, print_result).await
+        client.run(request(false), print_result).await
     }
 }

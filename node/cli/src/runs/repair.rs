@@ -1,18 +1,16 @@
 //! The commands of `quorate runs` that find runs in trouble, and stop them.
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use clap::{Args, Subcommand};
 use quorate_model::admin::{
-    AssignedTo, CancelRuns, CancelledRuns, FoundRun, HeldEvent, OpenStep, RemoveReaderRequest, RunPage, StopReason,
+    AssignedTo, CancelRuns, CancelledRuns, HeldEvent, OpenStep, RemoveReaderRequest, RunPage, RunQuery, StopReason,
     StuckRuns,
 };
-use quorate_proto::RunId;
+use quorate_model::routes;
 use quorate_service::operations::{Operations, who};
-use reqwest::Method;
 
-use crate::client::Client;
-use crate::client::query::{PAGES_MAX, encode, with_query};
-use crate::output::suggestion::suggest;
+use super::escalations::run_id;
+use crate::client::{Client, PAGES_MAX};
 use crate::output::terminal::{confirm, line, relative, table};
 use crate::output::{named, subject_text};
 
@@ -98,41 +96,38 @@ impl Repair {
         match self {
             Self::Find(Find { words, process, version, state, refused_call, limit }) => {
                 let version = version.map(|version| version.to_string());
-                let given = [
-                    ("q", Some(words.join(" "))),
-                    ("process", process),
-                    ("version", version),
-                    ("state", state),
-                    ("refusedCall", refused_call.then(|| "true".to_owned())),
-                ];
-                let given: Vec<_> = given.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
-                client.print(&find(client, &given, limit.into()).await?, print_runs)
+                let q = Some(words.join(" "));
+                let query = RunQuery { q, process, version, state, refused_call, ..RunQuery::default() };
+                client.print(&find(client, query, limit.into()).await?, print_runs)
             }
-            Self::Stuck => client.run(Method::GET, "/runs/stuck", "", print_stuck).await,
+            Self::Stuck => client.run(routes::ListStuckRuns {}, print_stuck).await,
             Self::CancelVersion(cancel) => cancel.run(client).await,
-            Self::RequestStop(stop) => {
-                stop.run(client, "request-stop", "The operators are asked. The run continues until one cancels it.")
+            Self::RequestStop(Stop { run, reason }) => {
+                let request = routes::RequestStop { run: run_id(&run)?.to_string(), body: StopReason { reason } };
+                client
+                    .run(request, |_| println!("The operators are asked. The run continues until one cancels it."))
                     .await
             }
-            Self::DeclineStop(stop) => stop.run(client, "decline-stop", "The request is declined.").await,
+            Self::DeclineStop(Stop { run, reason }) => {
+                let request = routes::DeclineStop { run: run_id(&run)?.to_string(), body: StopReason { reason } };
+                client.run(request, |_| println!("The request is declined.")).await
+            }
             Self::RemoveReader { stop: Stop { run, reason }, reader } => {
                 let done = format!("{} has no part in this run any more.", line(&reader));
-                let body = serde_json::to_string(&RemoveReaderRequest { reader, reason })?;
-                let path = format!("/runs/{}/remove-reader", encode(&run));
-                client.run(Method::POST, &path, body, |_: &FoundRun| println!("{done}")).await
+                let body = RemoveReaderRequest { reader, reason };
+                client.run(routes::RemoveReader { run, body }, |_| println!("{done}")).await
             }
         }
     }
 }
 
 /// Finds at most `limit` runs. `next` is set if there may be more.
-async fn find(client: &Client, parameters: &[(&str, String)], limit: usize) -> anyhow::Result<RunPage> {
+async fn find(client: &Client, query: RunQuery, limit: usize) -> anyhow::Result<RunPage> {
     let mut all = RunPage::default();
     for _ in 0..PAGES_MAX {
-        let mut parameters = parameters.to_vec();
-        parameters.push(("limit", (limit - all.items.len()).min(RUNS_PER_REQUEST).to_string()));
-        parameters.extend(all.next.take().map(|cursor| ("cursor", cursor)));
-        let page: RunPage = client.get(&with_query("/runs", &parameters)).await?;
+        let count = (limit - all.items.len()).min(RUNS_PER_REQUEST);
+        let query = RunQuery { cursor: all.next, limit: Some(count), ..query.clone() };
+        let page = client.send(routes::SearchRuns { query }).await?;
         all.items.extend(page.items);
         all.people.extend(page.people);
         all.next = page.next;
@@ -208,9 +203,14 @@ impl CancelVersion {
     async fn run(self, client: &Client) -> anyhow::Result<()> {
         let Self { process, version, reason, dry_run, yes } = self;
         // A mistyped name or number has no runs either.
-        client.call(Method::GET, &format!("/processes/{}/versions/{version}", encode(&process)), "").await?;
-        let search = [("process", process.clone()), ("version", version.to_string()), ("state", "open".to_owned())];
-        let found = find(client, &search, usize::MAX).await?;
+        client.send(routes::ShowVersion { process: process.clone(), version }).await?;
+        let search = RunQuery {
+            process: Some(process.clone()),
+            version: Some(version.to_string()),
+            state: Some("open".to_owned()),
+            ..RunQuery::default()
+        };
+        let found = find(client, search, usize::MAX).await?;
         if dry_run {
             return client.print(&found, |found| {
                 print_runs(found);
@@ -223,10 +223,9 @@ impl CancelVersion {
         confirm(&question, yes || count == 0)?;
         let (mut all, reason) = (CancelledRuns { runs: Vec::new(), dry_run }, reason.unwrap_or_default());
         for part in found.items.chunks(RUNS_PER_REQUEST) {
-            let request =
+            let body =
                 CancelRuns { runs: part.iter().map(|run| run.id.clone()).collect(), reason: reason.clone(), dry_run };
-            let done: CancelledRuns =
-                client.send(Method::POST, "/runs/cancel", serde_json::to_string(&request)?).await?;
+            let done = client.send(routes::CancelManyRuns { body }).await?;
             all.runs.extend(done.runs);
             if count > RUNS_PER_REQUEST {
                 eprintln!("{} of {count} runs", all.runs.len());
@@ -243,17 +242,5 @@ impl CancelVersion {
         let is_complete = found.next.is_none() && failed.iter().all(|(_, error)| error.issues == ["run_ended"]);
         ensure!(is_complete, "some runs may still be open; retry the command");
         Ok(())
-    }
-}
-
-impl Stop {
-    async fn run(self, client: &Client, action: &str, done: &str) -> anyhow::Result<()> {
-        let Self { run, reason } = self;
-        let id: RunId = run
-            .parse()
-            .ok()
-            .with_context(|| format!("{run} is no id of a run; to see them: {}", suggest("runs list")))?;
-        let body = serde_json::to_string(&StopReason { reason })?;
-        client.run(Method::POST, &format!("/runs/{id}/{action}"), body, |_: &FoundRun| println!("{done}")).await
     }
 }

@@ -2,14 +2,15 @@
 
 use anyhow::ensure;
 use clap::{Args, Subcommand};
-use quorate_model::admin::{ConfirmRuns, ConfirmedRuns, RESTORED_RUNS_MAX, RestoredRun, RestoredRuns};
+use quorate_model::admin::{
+    ActionsQuery, ConfirmRuns, ConfirmedRuns, RESTORED_RUNS_MAX, RestoredQuery, RestoredRun, RestoredRuns, RunActions,
+};
+use quorate_model::routes;
 use quorate_model::sentence::quantity;
 use quorate_model::view::actions;
 use quorate_model::view::allowed::Allowed;
 use quorate_model::view::instruction::in_utc;
 use quorate_service::operations::{Operations, who};
-use reqwest::{Method, Url};
-use serde_json::value::RawValue;
 
 use super::escalations::run_id;
 use crate::client::{Client, point_to_checklist};
@@ -69,10 +70,8 @@ impl Restored {
 pub(crate) async fn list(client: &Client, process: Option<&str>) -> anyhow::Result<RestoredRuns> {
     let mut all = RestoredRuns::default();
     for _ in 0..PAGES_MAX {
-        let given = [("process", process), ("cursor", all.next.as_deref())];
-        let given = given.into_iter().filter_map(|(name, value)| Some((name, value?)));
-        let url = Url::parse_with_params(&client.base_url, given)?;
-        let page: RestoredRuns = client.get(&format!("/restored-runs?{}", url.query().unwrap_or_default())).await?;
+        let query = RestoredQuery { process: process.map(str::to_owned), cursor: all.next, limit: None };
+        let page = client.send(routes::ListRestoredRuns { query }).await?;
         all.items.extend(page.items);
         all.next = page.next;
         if all.next.is_none() {
@@ -157,8 +156,8 @@ pub(crate) async fn send_confirmations(
         if !results.runs.is_empty() && !client.json {
             eprintln!("Done: {} of {} runs.", results.runs.len(), runs.len());
         }
-        let request = serde_json::to_string(&ConfirmRuns { runs: part.to_vec(), note: note.to_owned(), dry_run })?;
-        let done: ConfirmedRuns = client.send(Method::POST, "/restored-runs/confirm", request).await?;
+        let body = ConfirmRuns { runs: part.to_vec(), note: note.to_owned(), dry_run };
+        let done = client.send(routes::ConfirmRestoredRuns { body }).await?;
         results.runs.extend(done.runs);
     }
     client.print(&results, print_results)?;
@@ -168,7 +167,8 @@ pub(crate) async fn send_confirmations(
 
 /// The confirmation reports a run that cannot be read.
 pub(crate) async fn print_actions(client: &Client, run: &str) {
-    let Ok(stored) = client.get::<Box<RawValue>>(&format!("/runs/{run}/actions")).await else { return };
+    let request = routes::ShowRunActions { run: run.to_owned(), query: ActionsQuery::default() };
+    let Ok(RunActions(stored)) = client.send(request).await else { return };
     let text = actions::read(&stored).map(|actions| Allowed::of_run(&actions, &in_utc).to_text());
     if let Some(text) = text.ok().filter(|text| !text.is_empty()) {
         eprintln!("{run}\n{text}\n");

@@ -8,11 +8,12 @@ use anyhow::{Context, bail, ensure};
 use clap::{Args, Subcommand};
 use quorate_model::admin::{
     CallAnswer, ErrorDetails, RecordedCall, RunCalls, SettleCallRequest, SettleResult, SettledCall, UnsettledCalls,
+    UnsettledQuery,
 };
+use quorate_model::routes;
 use quorate_model::sentence::quantity;
 use quorate_proto::RunId;
 use quorate_service::operations::{Operations, who};
-use reqwest::{Method, Url};
 use serde::Serialize;
 
 use super::escalations::run_id;
@@ -96,7 +97,7 @@ impl Settle {
     pub(crate) async fn run(self, client: &Client) -> anyhow::Result<()> {
         match self {
             Self::Calls { run: Some(run), .. } => {
-                client.run(Method::GET, &format!("/runs/{}/calls", run_id(&run)?), "", print_run_calls).await
+                client.run(routes::ListRunCalls { run: run_id(&run)?.to_string() }, print_run_calls).await
             }
             Self::Calls { run: None, process } => client.print(&unsettled(client, process).await?, print_unsettled),
             Self::One { run, step, call, answer, note, options } => {
@@ -111,10 +112,8 @@ impl Settle {
 pub(crate) async fn unsettled(client: &Client, process: Option<String>) -> anyhow::Result<UnsettledCalls> {
     let mut all = UnsettledCalls::default();
     loop {
-        let given = [("process", &process), ("cursor", &all.next)];
-        let given = given.into_iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
-        let url = Url::parse_with_params(&client.base_url, given)?;
-        let page: UnsettledCalls = client.get(&format!("/unsettled-calls?{}", url.query().unwrap_or_default())).await?;
+        let query = UnsettledQuery { process: process.clone(), cursor: all.next, limit: None };
+        let page = client.send(routes::ListUnsettledCalls { query }).await?;
         all.items.extend(page.items);
         all.next = page.next;
         if all.next.is_none() || all.items.len() >= CALLS_MAX {
@@ -167,8 +166,8 @@ fn print_run_calls(found: &RunCalls) {
 /// may decide without the administration API.
 pub(crate) async fn warn_of_repeats(connection: &Connection, run: &str, step: &str) {
     let Ok(client) = connection.open() else { return };
-    let path = format!("/runs/{run}/calls");
-    let Ok(Ok(found)) = tokio::time::timeout(WARNING_TIMEOUT, client.get::<RunCalls>(&path)).await else { return };
+    let calls = client.send(routes::ListRunCalls { run: run.to_owned() });
+    let Ok(Ok(found)) = tokio::time::timeout(WARNING_TIMEOUT, calls).await else { return };
     for call in found.calls.iter().filter(|call| call.can_come_again(step)) {
         eprintln!("{}\n  If an agent asks for this call again: {}", describe(call), call.repeat_text());
         if call.unsettled {
@@ -179,12 +178,8 @@ pub(crate) async fn warn_of_repeats(connection: &Connection, run: &str, step: &s
 }
 
 impl Answer {
-    fn path(&self) -> String {
-        format!("/runs/{}/settle-call", self.run)
-    }
-
-    fn body(&self, dry_run: bool) -> serde_json::Result<String> {
-        serde_json::to_string(&SettleCallRequest { dry_run, ..self.request.clone() })
+    fn route(&self, dry_run: bool) -> routes::SettleCall {
+        routes::SettleCall { run: self.run.to_string(), body: SettleCallRequest { dry_run, ..self.request.clone() } }
     }
 }
 
@@ -197,7 +192,7 @@ fn print_settled(SettledCall { run, step, call, result, found }: &SettledCall) {
 
 async fn settle_one(client: &Client, answer: &Answer, options: &SettleOptions) -> anyhow::Result<()> {
     if !options.dry_run && !options.yes {
-        let tried: SettledCall = client.send(Method::POST, &answer.path(), answer.body(true)?).await?;
+        let tried = client.send(answer.route(true)).await?;
         let question = match answer.request.answer {
             CallAnswer::Happened => "Record that it happened? It is then not retried.",
             CallAnswer::NotHappened => "Record that it did not happen? An open step then retries it.",
@@ -212,7 +207,7 @@ async fn settle_one(client: &Client, answer: &Answer, options: &SettleOptions) -
             println!("To see what the step still needs: {}", suggest(format!("runs show {}", settled.run)));
         }
     };
-    client.run(Method::POST, &answer.path(), answer.body(options.dry_run)?, print).await
+    client.run(answer.route(options.dry_run), print).await
 }
 
 pub(crate) async fn settle_several(client: &Client, answers: &[Answer], options: &SettleOptions) -> anyhow::Result<()> {
@@ -238,8 +233,8 @@ pub(crate) async fn settle_several(client: &Client, answers: &[Answer], options:
 
 async fn send_all(client: &Client, answers: &[Answer], dry_run: bool, results: &mut Results) -> anyhow::Result<()> {
     for answer in answers {
-        match client.try_call(Method::POST, &answer.path(), answer.body(dry_run)?.into()).await? {
-            Ok(text) => results.settled.push(serde_json::from_str(&text)?),
+        match client.try_send(answer.route(dry_run)).await? {
+            Ok(settled) => results.settled.push(settled),
             Err(refusal) if refusal.error.code == "retry" => bail!("{}", refusal.error.message),
             Err(refusal) => {
                 let SettleCallRequest { step, call, .. } = answer.request.clone();

@@ -5,13 +5,12 @@ use std::collections::BTreeSet;
 use anyhow::{Context, anyhow, bail, ensure};
 use clap::Args;
 use quorate_model::admin::{ApproveSomeRequest, CorrectRequest};
+use quorate_model::routes;
 use quorate_model::sentence::list;
 use quorate_model::view::allowed::corrected_value;
 use quorate_model::view::instruction::in_utc;
 use quorate_model::view::{Actions, RunView, WorkItem};
 use quorate_proto::question::{Answer, Offer};
-use reqwest::Method;
-use serde::de::IgnoredAny;
 
 use super::proposal::Proposal;
 use crate::client::Connection;
@@ -36,10 +35,14 @@ pub(super) struct AmendOptions {
     set: Option<String>,
 }
 
+enum Change {
+    LeaveOut(ApproveSomeRequest),
+    Correct(CorrectRequest),
+}
+
 /// A request to the administration API.
 pub(super) struct Amendment {
-    route: &'static str,
-    body: String,
+    change: Change,
     /// The effect that the person is asked to confirm.
     effect: String,
 }
@@ -55,8 +58,11 @@ impl Amendment {
     ) -> anyhow::Result<()> {
         let effect = line(&self.effect);
         confirm(&format!("{effect}. Send it?"), is_sure)?;
-        let path = format!("/work/{}/{}", item.id, self.route);
-        let _: IgnoredAny = connection.open()?.send(Method::POST, &path, self.body).await?;
+        let client = connection.open()?;
+        match self.change {
+            Change::LeaveOut(body) => client.send(routes::ApproveSome { item: item.id.clone(), body }).await?,
+            Change::Correct(body) => client.send(routes::CorrectAction { item: item.id.clone(), body }).await?,
+        };
         let view = get_run(mcp, run).await.context("your decision is recorded, but the run cannot be read")?;
         mcp.print(&view, |view: &RunView| {
             println!("Sent. {effect}.");
@@ -110,8 +116,7 @@ impl AmendOptions {
             let rest =
                 if actions.returns_to.is_empty() { "You approve the others" } else { "You decide the others later" };
             Amendment {
-                route: "approve-some",
-                body: serde_json::to_string(&ApproveSomeRequest { snapshot, leave_out: self.leave_out.clone(), note })?,
+                change: Change::LeaveOut(ApproveSomeRequest { snapshot, leave_out: self.leave_out.clone(), note }),
                 effect: format!("Left out: {}. {rest}", list(&numbers)),
             }
         };
@@ -130,9 +135,8 @@ impl AmendOptions {
         let value =
             corrected_value(actions, action, &pointer, typed, &in_utc).map_err(|why| anyhow!("--set: {why}"))?;
         Ok(Amendment {
-            route: "correct",
             effect: format!("Action {action} gets {typed} as {pointer}. This approves nothing"),
-            body: serde_json::to_string(&CorrectRequest { snapshot, action, pointer, value, note })?,
+            change: Change::Correct(CorrectRequest { snapshot, action, pointer, value, note }),
         })
     }
 

@@ -8,13 +8,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use clap::{Args, ValueEnum};
 use quorate_model::admin::{MadeByHandRequest, SkipActionRequest};
+use quorate_model::routes;
 use quorate_model::sentence::{AWAITS_SECOND_PERSON, after_without_process};
 use quorate_model::view::offer_of;
 use quorate_model::view::{Record, RunView, WorkItem};
 use quorate_proto::question::{Answer, Offer};
 use quorate_proto::released_texts::ServerRefusal;
-use reqwest::Method;
-use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 
 use super::amend::AmendOptions;
@@ -249,16 +248,16 @@ impl Decide {
         decision: Decision,
     ) -> anyhow::Result<Box<RawValue>> {
         let snapshot = self.snapshot.as_ref().unwrap_or(&item.snapshot).clone();
-        let (route, request) = if decision == Decision::Skipped {
+        let item = item.id.clone();
+        if decision == Decision::Skipped {
             let note = self.note.clone().unwrap_or_default();
-            ("skip-action", serde_json::to_string(&SkipActionRequest { snapshot, note })?)
+            connection.open()?.send(routes::SkipAction { item, body: SkipActionRequest { snapshot, note } }).await?;
         } else {
             let reference =
                 self.reference.clone().context("made-by-hand needs --reference, such as the id of the payment")?;
-            ("made-by-hand", serde_json::to_string(&MadeByHandRequest { snapshot, reference })?)
-        };
-        let _: IgnoredAny =
-            connection.open()?.send(Method::POST, &format!("/work/{}/{route}", item.id), request).await?;
+            let body = MadeByHandRequest { snapshot, reference };
+            connection.open()?.send(routes::RecordMadeByHand { item, body }).await?;
+        }
         get_run(mcp, run).await.context("your decision is recorded, but the run cannot be read")
     }
 

@@ -9,7 +9,7 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use quorate_model::admin::{AbsentPerson, AssignedTo, DeputyList, RemoveDeputyRequest, SetDeputyRequest};
 use quorate_model::input::{self, FieldSpec};
-use reqwest::Method;
+use quorate_model::routes;
 
 use crate::client::Client;
 use crate::output::named;
@@ -61,20 +61,20 @@ enum DeputyCommand {
 impl Deputy {
     pub(super) async fn run(self, client: &Client) -> anyhow::Result<()> {
         let zone = TimeZone::system();
-        let (method, path, body) = match self.command {
-            DeputyCommand::List => (Method::GET, "/deputies", String::new()),
+        let list = match self.command {
+            DeputyCommand::List => client.send(routes::ListDeputies {}).await?,
             DeputyCommand::Set { person, to, to_group, since, until } => {
                 let since = since.map(|typed| read_time("--since", &typed, &zone)).transpose()?;
                 let until = until.map(|typed| read_time("--until", &typed, &zone)).transpose()?;
-                let request =
+                let body =
                     SetDeputyRequest { person, deputy: AssignedTo { group: to_group, person: to }, since, until };
-                (Method::PUT, "/deputies", serde_json::to_string(&request)?)
+                client.send(routes::SetDeputy { body }).await?
             }
             DeputyCommand::Remove { person } => {
-                (Method::POST, "/deputies/remove", serde_json::to_string(&RemoveDeputyRequest { person })?)
+                client.send(routes::RemoveDeputy { body: RemoveDeputyRequest { person } }).await?
             }
         };
-        client.run(method, path, body, |list: &DeputyList| print_deputies(list, &zone)).await
+        client.print(&list, |list| print_deputies(list, &zone))
     }
 }
 

@@ -14,6 +14,7 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 use futures_util::future::{join_all, try_join_all};
 use quorate_model::admin::FoundRun;
+use quorate_model::routes;
 use quorate_model::view::allowed::Allowed;
 use quorate_model::view::{AsView, RunContext, RunView, WorkItem, instruction, offer_of, with_text_of_author};
 use quorate_proto::WorkItemId;
@@ -21,7 +22,6 @@ use quorate_statemachine::shard::subject::shorten;
 use quorate_views::run::RunAnswer;
 use quorate_views::work_item::AssignedItem;
 use quorate_views::{Fields as _, Mismatch};
-use reqwest::Method;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -120,8 +120,12 @@ impl Work {
             WorkCommand::List { process, limit } => list(&tools().await?, process, limit).await,
             WorkCommand::Show { item } => show(&tools().await?, &item).await,
             WorkCommand::Decide(decide) => decide.run(&mut tools().await?, &self.connection).await,
-            WorkCommand::Take { item } => move_item(&self.connection.open()?, &item, "take").await,
-            WorkCommand::Release { item } => move_item(&self.connection.open()?, &item, "release").await,
+            WorkCommand::Take { item } => {
+                move_item(&self.connection.open()?, &item, |item| routes::TakeItem { item }).await
+            }
+            WorkCommand::Release { item } => {
+                move_item(&self.connection.open()?, &item, |item| routes::ReleaseItem { item }).await
+            }
             WorkCommand::Waiting(waiting) => waiting.run(&self.connection.open()?).await,
             WorkCommand::Reassign(reassign) => reassign.run(&self.connection.open()?).await,
             WorkCommand::Deputy(deputy) => deputy.run(&self.connection.open()?).await,
@@ -129,8 +133,11 @@ impl Work {
     }
 }
 
-/// `verb` is `take` or `release`.
-async fn move_item(client: &Client, item: &str, verb: &str) -> anyhow::Result<()> {
+async fn move_item<R: routes::Route<Answer = FoundRun>>(
+    client: &Client,
+    item: &str,
+    route: fn(String) -> R,
+) -> anyhow::Result<()> {
     let print = |run: &FoundRun| {
         let step = run.open.iter().find(|step| step.work_item.as_deref() == Some(item));
         match step.and_then(|step| step.assigned_to.as_ref()) {
@@ -138,7 +145,7 @@ async fn move_item(client: &Client, item: &str, verb: &str) -> anyhow::Result<()
             None => println!("{item} is not open any more"),
         }
     };
-    client.run(Method::POST, &format!("/work/{}/{verb}", item_id(item)?), "", print).await
+    client.run(route(item_id(item)?.to_string()), print).await
 }
 
 async fn show(mcp: &Mcp, item: &str) -> anyhow::Result<()> {

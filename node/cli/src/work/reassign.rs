@@ -6,10 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, ensure};
 use clap::{ArgGroup, Args};
 use quorate_model::admin::{AssignedTo, ReassignRequest, Reassignment, WORK_ITEMS_MAX, WorkPage, WorkQuery};
-use reqwest::Method;
+use quorate_model::routes;
 
-use crate::client::Client;
-use crate::client::query::{PAGES_MAX, with_query};
+use crate::client::{Client, PAGES_MAX};
 use crate::output::terminal::{confirm, line, relative, table};
 use crate::output::{named, subject_text};
 
@@ -83,7 +82,7 @@ impl From<Selection> for WorkQuery {
 pub(crate) async fn waiting(client: &Client, query: WorkQuery) -> anyhow::Result<WorkPage> {
     let (mut query, mut all) = (WorkQuery { limit: Some(WORK_ITEMS_MAX), ..query }, WorkPage::default());
     for _ in 0..PAGES_MAX {
-        let page: WorkPage = client.get(&with_query("/work", &query.parameters())).await?;
+        let page = client.send(routes::ListWork { query: query.clone() }).await?;
         all.items.extend(page.items);
         (query.cursor, all.groups) = (page.next, page.groups);
         if query.cursor.is_none() {
@@ -162,7 +161,7 @@ async fn send(client: &Client, request: &ReassignRequest) -> anyhow::Result<Reas
     let mut people = BTreeMap::new();
     for part in items.chunks(WORK_ITEMS_MAX) {
         let part = ReassignRequest { items: part.to_vec(), to: to.clone(), reason: reason.clone(), dry_run: *dry_run };
-        let result = client.send::<Reassignment>(Method::POST, "/work/reassign", serde_json::to_string(&part)?).await;
+        let result = client.send(routes::ReassignWork { body: part }).await;
         let result = if results.is_empty() {
             result?
         } else {

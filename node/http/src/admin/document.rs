@@ -1,6 +1,5 @@
 //! Completes the `OpenAPI` document with what all routes have in common.
 
-use axum::http::StatusCode;
 use quorate_model::admin::TokenErrorBody;
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
@@ -20,10 +19,6 @@ const COMMON_RESPONSES: [(&str, &str, &str); 4] = [
         "ErrorBody",
     ),
 ];
-
-/// Former and current names of schemas. Generated clients use them as names of types.
-const RENAMED_SCHEMAS: [(&str, &str); 3] =
-    [("Advance", "AdvanceClockRequest"), ("DoorBody", "TokenErrorBody"), ("Standing", "TestClock")];
 
 fn idempotency_key() -> Parameter {
     let description = "A text that the client chooses for each change, such as a UUID. If it retries a request with the same key, \
@@ -48,9 +43,6 @@ pub(super) fn finish(mut document: OpenApi) -> OpenApi {
     let components = document.components.get_or_insert_default();
     components.add_security_scheme("bearer", SecurityScheme::Http(bearer));
     components.schemas.insert(TokenErrorBody::name().into_owned(), TokenErrorBody::schema());
-    for (former, current) in RENAMED_SCHEMAS {
-        components.schemas.insert(former.to_owned(), Ref::from_schema_name(current).into());
-    }
     for item in document.paths.paths.values_mut() {
         for change in [&mut item.put, &mut item.post, &mut item.delete].into_iter().flatten() {
             // The test clock is not in the catalog, which remembers the changes. A rehearsal changes nothing.
@@ -64,15 +56,6 @@ pub(super) fn finish(mut document: OpenApi) -> OpenApi {
                 let response =
                     ResponseBuilder::new().description(description).content("application/json", content).build();
                 operation.responses.responses.insert(status.to_owned(), RefOr::T(response));
-            }
-            for (status, response) in &mut operation.responses.responses {
-                // OpenAPI requires a description.
-                if let RefOr::T(response) = response
-                    && response.description.is_empty()
-                {
-                    let reason = status.parse::<StatusCode>().ok().and_then(|status| status.canonical_reason());
-                    reason.unwrap_or("Other").clone_into(&mut response.description);
-                }
             }
         }
     }

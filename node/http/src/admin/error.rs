@@ -4,23 +4,13 @@ use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use quorate_model::admin::ErrorBody;
-use quorate_proto::{Code, Refusal};
+use quorate_proto::Refusal;
 use quorate_service::operations::OperationError;
 
 use crate::http::rest::status_of;
 
 #[derive(Debug)]
 pub(super) struct AdminError(OperationError);
-
-impl AdminError {
-    pub(super) fn new(code: Code, message: impl Into<String>) -> Self {
-        Self(OperationError::new(code, message))
-    }
-
-    pub(super) fn invalid(message: impl Into<String>, issues: Vec<String>) -> Self {
-        Self(OperationError::invalid(message, issues))
-    }
-}
 
 impl From<OperationError> for AdminError {
     fn from(error: OperationError) -> Self {

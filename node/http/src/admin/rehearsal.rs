@@ -4,20 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
-use axum::extract::State;
-use axum::{Extension, Json};
-use quorate_model::admin::ErrorBody;
 use quorate_model::rehearsal::{Rehearsal, RehearsalRequest};
+use quorate_model::routes::Rehearse;
 use quorate_proto::{Caller, Code, Refusal};
-use quorate_service::operations::OperationError;
+use quorate_service::operations::{OperationError, Operations};
 use quorate_service::rehearsal::published_rules;
 use quorate_service::rehearsal::{IsLate, TIME_LIMIT, rehearse};
 use quorate_workflow::read_process;
 use tokio::sync::Semaphore;
 
-use super::Admin;
-use super::error::AdminError;
-use super::extract::JsonChange;
+use super::router::AdminRouter;
 
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The threads of this process that rehearse at once.
@@ -25,24 +21,20 @@ static THREADS: Semaphore = Semaphore::const_new(2);
 /// A semaphore for each organization, so that its rehearsals use one thread at most.
 static ORGANIZATIONS: Mutex<BTreeMap<String, Weak<Semaphore>>> = Mutex::new(BTreeMap::new());
 
-/// Rehearses a PROCESS.md: plays the moves, and says who can act next. Creates no run and notifies nobody.
-#[utoipa::path(
-    post, path = "/admin/v1/rehearsals", tag = "rehearsals", request_body = RehearsalRequest,
-    responses(
-        (status = 200, body = Rehearsal, description = "The state after the moves; see `refused` for one that was not played"),
-        (status = 422, body = ErrorBody, description = "The request or the process is invalid; the response has all issues"),
-    )
-)]
-pub(super) async fn play(
-    State(admin): State<Arc<Admin>>,
-    Extension(caller): Extension<Arc<Caller>>,
-    JsonChange(_, request): JsonChange<RehearsalRequest>,
-) -> Result<Json<Rehearsal>, AdminError> {
+pub(super) fn add_routes(router: &mut AdminRouter) {
+    router.route(async |ops, caller: Arc<Caller>, Rehearse { body }| play(&ops, &caller, body).await);
+}
+
+async fn play(
+    operations: &Operations,
+    caller: &Caller,
+    request: RehearsalRequest,
+) -> Result<Rehearsal, OperationError> {
     if caller.is_machine() {
-        return Err(AdminError::new(Code::Forbidden, "A token that publishes or monitors cannot rehearse."));
+        return Err(OperationError::new(Code::Forbidden, "A token that publishes or monitors cannot rehearse."));
     }
-    let now = admin.operations.api.clock().now();
-    let (groups, org) = (Arc::clone(admin.operations.api.groups()), caller.org.clone());
+    let now = operations.api.clock().now();
+    let (groups, org) = (Arc::clone(operations.api.groups()), caller.org.clone());
     let played = queue_rehearsal(&caller.org, move |is_late| -> Result<Rehearsal, OperationError> {
         let (document, _) = read_process(None, request.source.as_bytes()).map_err(|issues| {
             OperationError::invalid(
@@ -53,7 +45,7 @@ pub(super) async fn play(
         let rules = published_rules(&*groups, &org, &document.process.name)?;
         Ok(rehearse(&document, &rules, &request.moves, now, is_late)?.report)
     });
-    Ok(Json(played.await??))
+    played.await?
 }
 
 /// Runs a rehearsal on a thread that serves no requests, once the earlier ones of the organization are done.

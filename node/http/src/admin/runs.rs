@@ -1,86 +1,64 @@
-//! Legal holds, erasure and reminders.
+//! Runs, their tool calls, pauses of writes, and retention.
 
-use std::sync::Arc;
+use quorate_model::routes::{
+    CancelManyRuns, ConfirmRestoredRuns, Csv, DeclineStop, EndClaim, EraseRun, EscalateStep, ExportCalls, HoldRun,
+    ListCalls, ListEscalationGroups, ListPauses, ListRestoredRuns, ListRunCalls, ListStuckRuns, ListUnsettledCalls,
+    PauseDeletion, PauseWrites, PreviewRetention, ReleaseRun, RemindPeople, RemoveReader, RequestStop, ResumeDeletion,
+    ResumeWrites, ReturnGroup, SearchRuns, SettleCall, ShowRetention, ShowRun, ShowRunActions,
+};
+use quorate_service::operations::{Auditor, Human, Inspector, Operator, Owner, ServerOperator};
 
-use axum::Json;
-use axum::extract::State;
-use quorate_model::admin::{EraseRunRequest, ErasedRun, ErrorBody, HoldRequest, LegalHold, RemindRequest, Reminders};
-use quorate_service::operations::{Operator, Owner};
+use super::router::AdminRouter;
 
-use super::Admin;
-use super::error::AdminError;
-use super::extract::{Allowed, JsonChange, PathParams};
-
-/// Sets a legal hold: the run is not deleted, however long ago it ended.
-#[utoipa::path(
-    post, path = "/admin/v1/runs/{run}/hold", tag = "runs", params(("run" = String, Path, description = "Id of the run")),
-    request_body = HoldRequest,
-    responses(
-        (status = 200, body = LegalHold),
-        (status = 404, body = ErrorBody, description = "There is no such run, or it was deleted"),
-        (status = 409, body = ErrorBody, description = "The run has a legal hold already"),
-        (status = 422, body = ErrorBody),
-    )
-)]
-pub(super) async fn hold(
-    State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
-    PathParams(run): PathParams<String>,
-    JsonChange(id, request): JsonChange<HoldRequest>,
-) -> Result<Json<LegalHold>, AdminError> {
-    Ok(Json(admin.operations.hold_run(&caller, id, &run, request).await?))
-}
-
-/// Releases a legal hold. If the run's retention time has ended, it is deleted soon.
-#[utoipa::path(
-    post, path = "/admin/v1/runs/{run}/release", tag = "runs", params(("run" = String, Path, description = "Id of the run")),
-    request_body = HoldRequest,
-    responses(
-        (status = 200, body = LegalHold),
-        (status = 404, body = ErrorBody, description = "There is no such run, or it was deleted"),
-        (status = 409, body = ErrorBody, description = "The run has no legal hold"),
-        (status = 422, body = ErrorBody),
-    )
-)]
-pub(super) async fn release(
-    State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
-    PathParams(run): PathParams<String>,
-    JsonChange(id, request): JsonChange<HoldRequest>,
-) -> Result<Json<LegalHold>, AdminError> {
-    Ok(Json(admin.operations.release_run(&caller, id, &run, request).await?))
-}
-
-/// Erases an ended run with its files, its entries in the audit log and its request ids, whatever its retention time is. The audit
-/// log gets one entry about this. The run is not stored in the archive.
-#[utoipa::path(
-    post, path = "/admin/v1/runs/{run}/erase", tag = "runs", params(("run" = String, Path, description = "Id of the run")),
-    request_body = EraseRunRequest,
-    responses(
-        (status = 200, body = ErasedRun),
-        (status = 404, body = ErrorBody, description = "There is no such run, or it was deleted"),
-        (status = 409, body = ErrorBody, description = "The run has a legal hold or has not ended, or the cluster uses feature level 1"),
-        (status = 422, body = ErrorBody),
-    )
-)]
-pub(super) async fn erase(
-    State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Operator>,
-    PathParams(run): PathParams<String>,
-    JsonChange(id, request): JsonChange<EraseRunRequest>,
-) -> Result<Json<ErasedRun>, AdminError> {
-    Ok(Json(admin.operations.erase_run(&caller, id, &run, request).await?))
-}
-
-/// Reminds people of the open work items of runs: of each item once a day, and three times at most.
-#[utoipa::path(
-    post, path = "/admin/v1/runs/remind", tag = "runs", request_body = RemindRequest,
-    responses((status = 200, body = Reminders), (status = 422, body = ErrorBody))
-)]
-pub(super) async fn remind(
-    State(admin): State<Arc<Admin>>,
-    Allowed(caller): Allowed<Owner>,
-    JsonChange(id, request): JsonChange<RemindRequest>,
-) -> Result<Json<Reminders>, AdminError> {
-    Ok(Json(admin.operations.remind(&caller, id, request).await?))
+pub(super) fn add_routes(router: &mut AdminRouter) {
+    router.route(async |ops, caller: Inspector, ListPauses {}| ops.list_pauses(&caller).await);
+    router.change(async |ops, caller: Owner, id, PauseWrites { body }| ops.pause_writes(&caller, id, &body).await);
+    router.change(async |ops, caller: Owner, id, ResumeWrites { body }| ops.resume_writes(&caller, id, &body).await);
+    router.route(async |ops, caller: Inspector, SearchRuns { query }| ops.search_runs(&caller, &query).await);
+    router.route(async |ops, caller: Inspector, ListStuckRuns {}| ops.stuck_runs(&caller).await);
+    router.route(async |ops, caller: Inspector, ShowRun { run }| ops.show_run(&caller, &run).await);
+    router.change(async |ops, caller: Owner, id, CancelManyRuns { body }| ops.cancel_runs(&caller, id, body).await);
+    router.change(async |ops, caller: Human, id, RequestStop { run, body }| {
+        ops.request_stop(&caller, id, &run, body).await
+    });
+    router.change(async |ops, caller: Owner, id, DeclineStop { run, body }| {
+        ops.decline_stop(&caller, id, &run, body).await
+    });
+    router.change(async |ops, caller: Owner, id, RemoveReader { run, body }| {
+        ops.remove_reader(&caller, id, &run, body).await
+    });
+    router.change(async |ops, caller: Operator, id, HoldRun { run, body }| ops.hold_run(&caller, id, &run, body).await);
+    router.change(async |ops, caller: Operator, id, ReleaseRun { run, body }| {
+        ops.release_run(&caller, id, &run, body).await
+    });
+    router
+        .change(async |ops, caller: Operator, id, EraseRun { run, body }| ops.erase_run(&caller, id, &run, body).await);
+    router.change(async |ops, caller: Owner, id, EscalateStep { run, body }| {
+        ops.escalate_step(&caller, id, &run, body).await
+    });
+    router.change(async |ops, caller: Owner, id, EndClaim { run, body }| ops.end_claim(&caller, id, &run, body).await);
+    router.route(async |ops, caller: Human, ListCalls { query }| ops.list_calls(&caller, &query).await);
+    router.route(async |ops, caller: Human, ExportCalls { query }| ops.export_calls(&caller, &query).await.map(Csv));
+    router
+        .route(async |ops, caller: Inspector, ListUnsettledCalls { query }| ops.unsettled_calls(&caller, &query).await);
+    router.route(async |ops, caller: Inspector, ListRunCalls { run }| ops.run_calls(&caller, &run).await);
+    router
+        .route(async |ops, caller: Human, ShowRunActions { run, query }| ops.run_actions(&caller, &run, &query).await);
+    router.change(async |ops, caller: Owner, id, SettleCall { run, body }| {
+        ops.settle_call(&caller, id, &run, body).await
+    });
+    router.route(async |ops, caller: Inspector, ListEscalationGroups {}| ops.escalation_groups(&caller).await);
+    router.change(async |ops, caller: Owner, id, ReturnGroup { group, body }| {
+        ops.return_group(&caller, id, &group, body).await
+    });
+    router.route(async |ops, caller: Inspector, ListRestoredRuns { query }| ops.restored_runs(&caller, &query).await);
+    router
+        .change(async |ops, caller: Owner, id, ConfirmRestoredRuns { body }| ops.confirm_runs(&caller, id, body).await);
+    router.route(async |ops, caller: Auditor, ShowRetention {}| ops.retention_times(&caller).await);
+    router.route(async |ops, caller: Auditor, PreviewRetention {}| ops.preview_retention(&caller).await);
+    router.change(async |ops, caller: ServerOperator, id, PauseDeletion { body }| {
+        ops.pause_deletion(&caller, id, body).await
+    });
+    router.change(async |ops, caller: ServerOperator, id, ResumeDeletion {}| ops.resume_deletion(&caller, id).await);
+    router.change(async |ops, caller: Owner, id, RemindPeople { body }| ops.remind(&caller, id, body).await);
 }

@@ -73,7 +73,7 @@ pub struct RunCalls {
     pub omitted: u64,
 }
 
-#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct ActionsQuery {
@@ -86,7 +86,7 @@ pub struct ActionsQuery {
 #[schema(value_type = Object)]
 pub struct RunActions(pub Box<RawValue>);
 
-#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct UnsettledQuery {

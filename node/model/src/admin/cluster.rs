@@ -162,7 +162,7 @@ impl CopyStatus {
 }
 
 /// What to wait for. Without `canStop`, it is a settled cluster.
-#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct GateQuery {
@@ -184,7 +184,7 @@ pub struct Gate {
     pub warnings: Vec<String>,
 }
 
-#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct RemoveQuery {
     /// The node does not join again by itself, even with `cluster.rejoin`. It may have been removed already.

@@ -8,6 +8,11 @@ use quorate_proto::{Code, Refusal, RunSearch, RunState};
 use super::{PageQuery, RunQuery};
 
 impl PageQuery {
+    /// The first page.
+    pub fn first(limit: usize) -> Self {
+        Self { after: None, limit: Some(limit) }
+    }
+
     pub fn limit(&self) -> Result<usize, Refusal> {
         match self.limit.unwrap_or(50) {
             limit @ 1..=100 => Ok(limit),

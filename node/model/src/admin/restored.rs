@@ -8,7 +8,7 @@ use super::{ErrorDetails, FoundRun};
 /// Maximum number of restored runs in one page, and in one confirmation.
 pub const RESTORED_RUNS_MAX: usize = 100;
 
-#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct RestoredQuery {

@@ -3,14 +3,16 @@
 use std::collections::BTreeMap;
 
 use quorate_proto::question::Offer;
+use quorate_proto::titles::Titles;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
 use super::{ErrorDetails, ItemRules};
+use crate::sentence::subject_name;
 
 /// Selects runs that match all given parameters. An empty parameter counts as omitted.
-#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields, default)]
 pub struct RunQuery {
@@ -133,6 +135,11 @@ impl OpenQuestion {
 }
 
 impl FoundRun {
+    /// The name of the run, or the title of its process.
+    pub fn name(&self, titles: &Titles) -> String {
+        run_name(self.subject.as_ref(), &self.process, titles)
+    }
+
     /// Why the caller may not decide an open step, even as its assignee.
     pub fn obstacle(&self, step: &OpenStep, caller: &quorate_proto::Caller) -> Option<String> {
         self.item_rules.get(step.work_item.as_ref()?)?.obstacle(caller)
@@ -143,6 +150,11 @@ impl FoundRun {
         let asked = self.open.iter().filter_map(|step| step.assigned_to.as_ref()?.person.as_deref());
         asked.chain([self.started_by.as_str()])
     }
+}
+
+/// The name of a run with this subject, or else the title of its process.
+pub fn run_name(subject: Option<&Subject>, process: &str, titles: &Titles) -> String {
+    subject.map_or_else(|| titles.process(process), |subject| subject_name(&subject.field, &subject.value))
 }
 
 /// An event that a run keeps until a step waits for it.
@@ -343,7 +355,7 @@ pub struct CancelledRun {
     pub error: Option<ErrorDetails>,
 }
 
-#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct CaseQuery {

@@ -13,7 +13,7 @@ use super::{AssignedTo, ErrorDetails, StuckStep, Subject};
 pub const WORK_ITEMS_MAX: usize = 1000;
 
 /// Selects the open work items of a person or of a group.
-#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields, default)]
 pub struct WorkQuery {

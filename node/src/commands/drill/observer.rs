@@ -7,8 +7,8 @@ use anyhow::{bail, ensure};
 use quorate_cli::output::suggestion::suggest;
 use quorate_cli::output::terminal::line;
 use quorate_model::admin::{ClusterStatus, NodeStatus};
+use quorate_model::routes;
 use quorate_proto::FeatureLevels;
-use reqwest::Method;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -26,7 +26,7 @@ const NAMED_MAX: usize = 6;
 pub(super) async fn status_at_start(target: &Target, is_watching: bool) -> anyhow::Result<ClusterStatus> {
     let deadline = Instant::now() + START_TIMEOUT;
     loop {
-        let status = target.get("/cluster").await?;
+        let status = target.get(routes::ShowCluster {}).await?;
         match check_start(&status, is_watching) {
             Err(_) if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
             checked => return checked.map(|()| status),
@@ -80,7 +80,7 @@ pub(super) async fn watch(target: &Target, recorder: &Recorder, mut last: Cluste
     let poll = async {
         loop {
             sleep(POLL_INTERVAL).await;
-            let answer = target.get::<ClusterStatus>("/cluster").await;
+            let answer = target.get(routes::ShowCluster {}).await;
             let answered_before = std::mem::replace(&mut is_available, answer.is_ok());
             match answer {
                 Ok(status) => {
@@ -162,10 +162,9 @@ pub(super) async fn move_leaders(
         if stop.run_until_cancelled(turn).await.is_none() {
             break;
         }
-        let path = format!("/cluster/nodes/{node}/drain");
         recorder.add_event(EventKind::Action, format!("The drill drains node {node}."));
         let mut problems = Vec::new();
-        if let Err(error) = target.change(Method::PUT, &path, "", wait).await {
+        if let Err(error) = target.change(routes::DrainNode { node }, wait).await {
             problems.push(format!("The drill could not drain node {node} ({error}), and has moved no more leaders."));
         } else {
             let leads_nothing =
@@ -173,7 +172,7 @@ pub(super) async fn move_leaders(
             stop.run_until_cancelled(async { tokio::join!(sleep(pause), status_when(target, leads_nothing)) }).await;
         }
         recorder.add_event(EventKind::Action, format!("The drill resumes node {node}."));
-        if let Err(error) = target.change(Method::DELETE, &path, "", wait).await {
+        if let Err(error) = target.change(routes::ResumeNode { node }, wait).await {
             let resume = suggest(format!("cluster resume {node}"));
             problems.push(format!("Node {node} may still be drained ({error}). Run: {resume}"));
         }
@@ -190,7 +189,7 @@ pub(super) fn is_healthy(status: &ClusterStatus) -> bool {
 
 pub(super) async fn status_when(target: &Target, condition: impl Fn(&ClusterStatus) -> bool) -> ClusterStatus {
     loop {
-        match target.get("/cluster").await {
+        match target.get(routes::ShowCluster {}).await {
             Ok(status) if condition(&status) => return status,
             Ok(_) | Err(_) => sleep(POLL_INTERVAL).await,
         }

@@ -8,12 +8,14 @@ use anyhow::{Context as _, ensure};
 use futures_util::future::join_all;
 use quorate_audit::record::SignatureLine;
 use quorate_cli::output::suggestion::suggest;
-use quorate_model::admin::{ClusterStatus, Draft, RunPage, VersionPage};
+use quorate_model::admin::{
+    CancelRuns, ClusterStatus, EraseRunRequest, ImportQuery, PageQuery, PublishRequest, RunQuery, VersionPage,
+};
+use quorate_model::routes;
 use quorate_proto::views::{Change, EventKind};
 use quorate_proto::{RunId, ShardedId};
 use quorate_views::run::{self, RunAnswer};
 use quorate_views::{Lenient, View};
-use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::target::{CallError, Target, until_known};
@@ -66,12 +68,12 @@ impl<'a> TestRuns<'a> {
             self.runs.push(Run { id: id.to_string(), shard: id.0.shard });
         }
         // The runs continue, and agents and people no longer see the process.
-        Ok(self.change(&format!("/processes/{NAME}/retire"), "").await?)
+        Ok(self.change(routes::RetireProcess { process: NAME.to_owned() }).await?)
     }
 
     async fn publish(&mut self) -> anyhow::Result<()> {
-        let process = optional(self.target.get::<VersionPage>(&format!("/processes/{NAME}?limit=1")).await)?;
-        let draft = optional(self.target.get::<Draft>(&format!("/drafts/{NAME}")).await)?;
+        let process = optional(self.process().await)?;
+        let draft = optional(self.target.get(routes::ShowDraft { process: NAME.to_owned() }).await)?;
         let versions = process.iter().flat_map(|process| &process.items).map(|version| &version.description);
         ensure!(
             versions.chain(draft.iter().map(|draft| &draft.description)).all(|text| text == DESCRIPTION),
@@ -83,17 +85,26 @@ impl<'a> TestRuns<'a> {
             let file = format!(
                 "---\nname: {NAME}\ndescription: {DESCRIPTION}\ninputs: {{ drill: string }}\nsteps: {steps}\n---\n"
             );
-            self.change("/drafts", &file).await?;
+            let body = routes::ProcessUpload(file.into_bytes());
+            self.change(routes::ImportDraft { query: ImportQuery::default(), body }).await?;
         }
         self.has_process = true;
-        let (action, body) = if process.is_some() { ("restore", "") } else { ("publish", "{}") };
-        Ok(self.change(&format!("/processes/{NAME}/{action}"), body).await?)
+        if process.is_some() {
+            self.change(routes::RestoreProcess { process: NAME.to_owned() }).await?;
+        } else {
+            self.change(routes::PublishDraft { process: NAME.to_owned(), body: PublishRequest::default() }).await?;
+        }
+        Ok(())
+    }
+
+    async fn process(&self) -> Result<VersionPage, CallError> {
+        self.target.get(routes::ShowProcess { process: NAME.to_owned(), query: PageQuery::first(1) }).await
     }
 
     pub(super) async fn records(&self) -> Vec<Record> {
         let read = async |run: &Run| {
-            let path = format!("/runs/{}/record", run.id);
-            let events = until_known(self.wait, async || events(&self.target.get_text(&path, RECORD_TIMEOUT).await?));
+            let record = || self.target.get_within(routes::ExportRunRecord { run: run.id.clone() }, RECORD_TIMEOUT);
+            let events = until_known(self.wait, async || events(&record().await?.0));
             optional(events.await).map_err(|error| error.to_string())
         };
         join_all(self.runs.iter().map(read)).await
@@ -107,7 +118,8 @@ impl<'a> TestRuns<'a> {
         let mut runs: BTreeSet<_> = self.runs.iter().map(|run| run.id.clone()).collect();
         let mut problems = Vec::new();
         // Also finds a run whose start was not answered.
-        if let Ok(page) = self.target.get::<RunPage>(&format!("/runs?process={NAME}&limit=100")).await {
+        let query = RunQuery { process: Some(NAME.to_owned()), limit: Some(100), ..RunQuery::default() };
+        if let Ok(page) = self.target.get(routes::SearchRuns { query }).await {
             let is_own = |inputs: &str| inputs.contains(&self.drill);
             let unused = page.items.into_iter().filter(|run| {
                 run.mode == "test"
@@ -116,10 +128,10 @@ impl<'a> TestRuns<'a> {
             });
             runs.extend(unused.map(|run| run.id));
         }
-        let process = self.target.get::<VersionPage>(&format!("/processes/{NAME}?limit=1")).await;
+        let process = self.process().await;
         // After a complete start, it is retired already.
         if process.is_ok_and(|process| !process.retired)
-            && let Err(error) = self.change(&format!("/processes/{NAME}/retire"), "").await
+            && let Err(error) = self.change(routes::RetireProcess { process: NAME.to_owned() }).await
         {
             let retire = suggest(format!("process retire {NAME}"));
             problems.push(format!("The drill's process is not retired ({error}). Run: {retire}"));
@@ -136,16 +148,18 @@ impl<'a> TestRuns<'a> {
 
     async fn erase(&self, run: &str) -> Result<(), CallError> {
         // If the run has not ended after this, the erasure says so.
-        self.change("/runs/cancel", &json!({ "runs": [run], "reason": REASON }).to_string()).await?;
-        optional(self.change(&format!("/runs/{run}/erase"), &json!({ "reason": REASON }).to_string()).await).map(drop)
+        let body = CancelRuns { runs: vec![run.to_owned()], reason: REASON.to_owned(), dry_run: false };
+        self.change(routes::CancelManyRuns { body }).await?;
+        let body = EraseRunRequest { reason: REASON.to_owned(), dry_run: false };
+        optional(self.change(routes::EraseRun { run: run.to_owned(), body }).await).map(drop)
     }
 
     async fn call(&self, tool: &str, arguments: &Value) -> Result<Value, CallError> {
         until_known(self.wait, async || self.target.call(&self.target.nodes[0], tool, arguments).await).await
     }
 
-    async fn change(&self, path: &str, body: &str) -> Result<(), CallError> {
-        self.target.change(Method::POST, path, body, self.wait).await
+    async fn change(&self, route: impl routes::Route + Clone) -> Result<(), CallError> {
+        self.target.change(route, self.wait).await
     }
 }
 

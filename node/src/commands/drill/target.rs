@@ -8,10 +8,10 @@ use quorate_cli::client::connection::{Endpoints, base_url, read_authorities};
 use quorate_cli::client::{Client, TIMEOUT};
 use quorate_cli::output::terminal::line;
 use quorate_model::admin::ErrorBody;
+use quorate_model::routes::{Answer as _, Request, Route};
 use quorate_views::envelope::EnvelopeView;
-use reqwest::{Client as Http, Method, RequestBuilder, StatusCode, Url};
+use reqwest::{Client as Http, RequestBuilder, StatusCode, Url};
 use serde::Deserialize as _;
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
@@ -103,24 +103,29 @@ impl Target {
     }
 
     /// Reads from the administration API once.
-    pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
-        let text = self.get_text(path, ADMIN_TIMEOUT).await?;
-        serde_json::from_str(&text).map_err(|error| CallError::Unknown(format!("unexpected answer: {error}")))
+    pub(super) async fn get<R: Route>(&self, route: R) -> Result<R::Answer, CallError> {
+        self.get_within(route, ADMIN_TIMEOUT).await
     }
 
-    pub(super) async fn get_text(&self, path: &str, timeout: Duration) -> Result<String, CallError> {
-        self.administer(self.request(Method::GET, path).timeout(timeout)).await
+    pub(super) async fn get_within<R: Route>(&self, route: R, timeout: Duration) -> Result<R::Answer, CallError> {
+        let text = self.administer(self.request(route)?.timeout(timeout)).await?;
+        R::Answer::read(text).map_err(|error| CallError::Unknown(format!("unexpected answer: {error}")))
     }
 
     /// Repeats a change until its outcome is known, or `wait` is over. It takes effect once.
-    pub(super) async fn change(&self, method: Method, path: &str, body: &str, wait: Duration) -> Result<(), CallError> {
+    pub(super) async fn change(&self, route: impl Route + Clone, wait: Duration) -> Result<(), CallError> {
         let key = format!("\"{}\"", uuid::Uuid::new_v4());
-        let request = || self.request(method.clone(), path).header("Idempotency-Key", &key).body(body.to_owned());
-        until_known(wait, async || self.administer(request().timeout(ADMIN_TIMEOUT)).await).await.map(drop)
+        let send = async || {
+            let request = self.request(route.clone())?.header("Idempotency-Key", &key);
+            self.administer(request.timeout(ADMIN_TIMEOUT)).await
+        };
+        until_known(wait, send).await.map(drop)
     }
 
-    fn request(&self, method: Method, path: &str) -> RequestBuilder {
-        self.admin.http.request(method, format!("{}{path}", self.admin.base_url))
+    fn request(&self, route: impl Route) -> Result<RequestBuilder, CallError> {
+        let Request { method, path, body } =
+            route.into_request().map_err(|error| CallError::new("invalid", &error.to_string()))?;
+        Ok(self.admin.http.request(method, format!("{}{path}", self.admin.base_url)).body(body))
     }
 
     async fn administer(&self, request: RequestBuilder) -> Result<String, CallError> {

@@ -7,7 +7,8 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use quorate_audit::reconcile::{ReconcileOptions, Report, Settlement, reconcile};
-use quorate_model::admin::{CallAnswer, SettleCallRequest};
+use quorate_model::admin::{AuditQuery, CallAnswer, SettleCallRequest};
+use quorate_model::routes;
 use quorate_model::sentence::quantity;
 
 use super::options::StatementArgs;
@@ -29,7 +30,8 @@ pub(crate) async fn compare_with_server(client: &Client, statements: &[PathBuf])
         reconcile(open(&log)?, ledger, &ReconcileOptions::default())
     };
     let advice = "cannot compare the statement; for its options, use quorate audit reconcile --settle";
-    let compared = client.download("/audit", &[], &mut file).await.and_then(|()| compare().context(advice));
+    let export = routes::ExportAuditLog { query: AuditQuery::default() };
+    let compared = client.download(export, &mut file).await.and_then(|()| compare().context(advice));
     std::fs::remove_file(&log).with_context(|| format!("cannot delete {}", log.display()))?;
     let report = compared?;
     report::print(&report);

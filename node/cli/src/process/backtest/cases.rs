@@ -8,16 +8,15 @@ use std::path::{Path, PathBuf};
 use agentprocess::Process;
 use agentprocess::json::{self, DEPTH_MAX, Object, Value};
 use anyhow::{Context, anyhow, bail, ensure};
-use quorate_model::admin::{CasePage, VersionPage};
+use quorate_model::admin::{BindingsFormat, CaseQuery, PageQuery};
+use quorate_model::routes;
 use quorate_model::sentence::quantity;
 use quorate_proto::FileId;
 use quorate_proto::views::{BacktestCase, CaseFile};
 use quorate_views::Lenient as _;
-use reqwest::Method;
 use serde::{Deserialize, Serialize};
 
 use crate::client::Client;
-use crate::client::query::encode;
 
 pub(super) const BINDINGS: &str = "bindings.yaml";
 const INDEX: &str = "index.json";
@@ -119,13 +118,14 @@ impl Cases {
         (process, step): (&str, &str),
         runs_max: u32,
     ) -> anyhow::Result<Self> {
-        let base = format!("/processes/{}", encode(process));
-        let version = client.get::<VersionPage>(&format!("{base}?limit=1")).await?.latest_version;
-        let source = client.call(Method::GET, &format!("{base}/versions/{version}/source"), "").await?;
+        let latest = routes::ShowProcess { process: process.to_owned(), query: PageQuery::first(1) };
+        let version = client.send(latest).await?.latest_version;
+        let source = client.send(routes::ShowVersionSource { process: process.to_owned(), version }).await?.0;
         if let Ok((document, _)) = quorate_workflow::read_process(None, source.as_bytes()) {
             check_step(&document.process, step)?;
         }
-        let bindings = client.call(Method::GET, &format!("{base}/bindings?yaml=true"), "").await?;
+        let query = BindingsFormat { yaml: true };
+        let bindings = client.send(routes::ShowBindings { process: process.to_owned(), query }).await?.0;
         let mut index = Index {
             format: FORMAT,
             process: process.to_owned(),
@@ -142,9 +142,10 @@ impl Cases {
             std::fs::remove_dir_all(folder.join(FILES))?;
         }
         let mut lines = BufWriter::new(File::create(folder.join(LINES))?);
-        let (mut cursor, mut runs, mut run) = (String::new(), 0, String::new());
+        let (mut cursor, mut runs, mut run) = (None, 0, String::new());
         'pages: for number in 1u32.. {
-            let page: CasePage = client.get(&format!("{base}/cases?step={}{cursor}", encode(step))).await?;
+            let query = CaseQuery { step: step.to_owned(), cursor };
+            let page = client.send(routes::ExportCases { process: process.to_owned(), query }).await?;
             for item in &page.items {
                 let mut case = parse(item.get())?;
                 let of_case = case.get(BacktestCase::RUN_ID).and_then(Value::as_str);
@@ -159,7 +160,7 @@ impl Cases {
                 index.cases += 1;
             }
             let Some(next) = page.next.filter(|_| runs < runs_max) else { break };
-            cursor = format!("&cursor={}", encode(&next));
+            cursor = Some(next);
             if number.is_multiple_of(PAGES_PER_LINE) {
                 eprintln!("Fetched the cases of {runs} runs");
             }
