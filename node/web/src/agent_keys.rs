@@ -12,13 +12,12 @@ use axum::routing::{get, post};
 use quorate_model::admin::{CreateKeyRequest, CreatedKey, KeyRights, ListedKey};
 use serde::Deserialize;
 use serde_json::json;
-use uuid::Uuid;
 
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
 use crate::time::Moment;
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 /// The fields of the request, as the form names them.
 const LABELS: [(&str, &str); 6] = [
@@ -97,7 +96,7 @@ impl KeysPage {
             form: KeyForm { ttl: "90d".to_owned(), ..KeyForm::default() },
             issues: Vec::new(),
             manages_server: web.operations.server_operator(&visitor.caller).is_ok(),
-            request: Uuid::new_v4().to_string(),
+            request: new_request(),
         }
     }
 

@@ -17,12 +17,11 @@ use quorate_service::operations::Operator;
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::catalog::rows::VersionRow;
 use serde_json::json;
-use uuid::Uuid;
 
 use crate::backend::{FormChange, Web};
 use crate::error::PageError;
 use crate::session::with_cookies;
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 /// The name of the only process that the scripted agent works on.
 pub const TOUR_PROCESS: &str = "refund-tour";
@@ -60,7 +59,7 @@ async fn start(State(web): State<Arc<Web>>) -> Result<Response, PageError> {
 
 async fn publish(web: &Web, source: String) -> Result<(), PageError> {
     let caller = Arc::new(web.dev_person("ops@example.com").await?);
-    let request = Uuid::new_v4().to_string();
+    let request = new_request();
     let operator = Operator::new(&caller)?.publisher();
     let files = ApplyRequest { source, bindings: Some([BINDINGS, TITLES].concat()), dry_run: false };
     web.change(FormChange::new(&caller, &request, json!("tour")), |operations, id| async move {

@@ -173,3 +173,8 @@ impl Visitor {
         frame
     }
 }
+
+/// The id of a change. A form has it from the start, so that a double click takes effect once.
+pub(crate) fn new_request() -> String {
+    uuid::Uuid::new_v4().to_string()
+}

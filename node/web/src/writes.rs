@@ -14,13 +14,12 @@ use quorate_proto::pauses::PauseScope;
 use quorate_service::api::Names;
 use serde::Deserialize;
 use serde_json::json;
-use uuid::Uuid;
 
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
 use crate::time::Moment;
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new().route("/writes", get(show).post(change))
@@ -99,7 +98,7 @@ impl WritesPage {
             changed: None,
             problem: None,
             form: PauseForm::default(),
-            request: Uuid::new_v4().to_string(),
+            request: new_request(),
         })
     }
 }

@@ -35,7 +35,7 @@ impl Page {
         let id = item["id"].as_str()?;
         let WorkItemId { run, number } = id.parse().ok()?;
         let view = operate(reader, move |node, caller, _| async move { Ok(node.api.find_run(&caller, run).await?) });
-        let offer = to_json(view.await?)["offers"][id].take();
+        let offer = serde_json::json!(view.await?.offers)[id].take();
         offer["answers"].get(0)?;
         let content = operate(reader, move |node, caller, _| async move {
             Ok(node.api.stored_actions(&caller, ActionsOf { run, item: Some(number) }).await?)

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
+use agentprocess::json::Object;
 use quorate_proto::forecast::LimitFinding;
 use quorate_proto::money::AmountRule;
 use quorate_proto::showing::ValueKind;
@@ -13,9 +14,14 @@ pub use quorate_views::objection::{Objection, ObjectionKind, Reason};
 
 use super::exact_object;
 
-/// Reads the view from anything that writes itself as JSON. Fails if a finding of the limits does not fit, since it may be a warning.
+/// Reads the view from the text that a server has sent.
 pub fn read(json: &impl Display) -> serde_json::Result<Actions> {
-    let actions = Actions::read_lenient(&exact_object(&mut serde_json::Deserializer::from_str(&json.to_string()))?);
+    of(&exact_object(&mut serde_json::Deserializer::from_str(&json.to_string()))?)
+}
+
+/// Fails if a finding of the limits does not fit, since it may be a warning.
+pub fn of(stored: &Object) -> serde_json::Result<Actions> {
+    let actions = Actions::read_lenient(stored);
     limit_findings(&actions)?;
     Ok(actions)
 }

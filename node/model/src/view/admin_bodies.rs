@@ -9,8 +9,8 @@ use serde::de::Error as _;
 use serde_json::value::RawValue;
 
 use crate::admin::{
-    AssignedTo, AuditItem, AuditOrigin, CallAnswer, ListedCall, RecordItem, RecordedCall, RestoredRun, RunCalls,
-    WaitingStep,
+    AssignedTo, AuditItem, AuditOrigin, CallAnswer, ListedCall, RecordItem, RecordedCall, RestoredRun, RunActions,
+    RunCalls, WaitingStep,
 };
 
 impl AuditItem {
@@ -97,6 +97,12 @@ impl RunCalls {
     pub fn read(answer: &Object) -> Result<Self, Mismatch> {
         let CallStatusList { process, calls, omitted } = CallStatusList::read_fields(answer)?;
         Ok(Self { process, calls: calls.into_iter().map(RecordedCall::of).collect::<Result<_, _>>()?, omitted })
+    }
+}
+
+impl RunActions {
+    pub fn of(stored: &Object) -> Result<Self, Mismatch> {
+        raw_json(stored).map(Self)
     }
 }
 

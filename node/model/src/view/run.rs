@@ -6,12 +6,13 @@ use agentprocess::json::Value;
 use quorate_proto::question::Offer;
 use quorate_proto::released_texts::without_allowed;
 use quorate_statemachine::shard::questions::offers;
+use quorate_views::View;
 use quorate_views::run::{Run, RunAnswer, Step};
 use quorate_views::work_item::WorkItem;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
-use super::{InputFiles, Record, RunData, shared};
+use super::{InputFiles, Record, RunData, exact};
 
 /// A [`RunAnswer`] for people. The text of each work item is as its author wrote it. Show what it allows from
 /// [`Allowed`](super::allowed::Allowed).
@@ -28,15 +29,20 @@ pub struct RunView {
 
 impl<'de> Deserialize<'de> for RunView {
     fn deserialize<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
-        let RunAnswer { run, data, steps, work_items, .. } = shared(json)?;
-        let data = data.json().and_then(Value::as_object).cloned().unwrap_or_default();
-        let data = RunData::read(data).map_err(D::Error::custom)?;
-        let work_items = work_items.into_iter().map(with_text_of_author).collect();
-        Ok(Self { run, data, steps, work_items, input_files: InputFiles::new() })
+        Self::read(&exact(json)?).map_err(D::Error::custom)
     }
 }
 
 impl RunView {
+    /// The error quotes no value, since it goes to the log.
+    pub fn read(answer: &Value) -> serde_json::Result<Self> {
+        let RunAnswer { run, data, steps, work_items, .. } =
+            RunAnswer::from_json(answer).map_err(serde_json::Error::custom)?;
+        let data = RunData::read(data.json().and_then(Value::as_object).cloned().unwrap_or_default())?;
+        let work_items = work_items.into_iter().map(with_text_of_author).collect();
+        Ok(Self { run, data, steps, work_items, input_files: InputFiles::new() })
+    }
+
     /// The signed URLs of the files that the run data and the open work items cite, by file id.
     pub fn file_urls(&self) -> BTreeMap<&str, &str> {
         let records = self.data.all_records().map(|(_, record)| record);

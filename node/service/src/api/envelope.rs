@@ -1,13 +1,13 @@
 //! The envelope around every answer (§4, ERR-ENVELOPE).
 
-use std::fmt::Write as _;
+use std::fmt::{Display, Write as _};
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Value;
 use quorate_proto::{Code, Refusal};
 use quorate_statemachine::store::Fatal;
 use quorate_views::View;
 use quorate_views::envelope::{EnvelopeView, RefusalView};
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 pub use quorate_raft::groups::retry;
@@ -86,8 +86,7 @@ pub(crate) fn storage_error(e: &Fatal) -> Refusal {
     retry(&format!("storage: {e}"))
 }
 
-/// Reads an answer of the API.
-pub fn typed<T: DeserializeOwned>(object: &Object) -> Result<T, Refusal> {
-    serde_json::from_str(&object.to_string())
-        .map_err(|error| retry(&format!("unexpected answer of the shard: {error}")))
+/// The answer of a shard does not fit its type. A node of another release may have sent it.
+pub(crate) fn unexpected(error: impl Display) -> Refusal {
+    retry(&format!("unexpected answer of the shard: {error}"))
 }

@@ -58,7 +58,7 @@ pub use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
 pub use quorate_env::object_storage::{StoredPart, UploadStore};
 pub use runs::by_key::EventByKey;
 pub use runs::counting;
-pub use runs::search::{FoundRuns, StuckSteps};
+pub use runs::search::FoundRuns;
 pub use settings::{CheckSettings, Settings};
 pub use signing::session::Session;
 pub use tool::is_empty_take;

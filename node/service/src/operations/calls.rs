@@ -18,7 +18,8 @@ use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::runs::check_reason;
 use super::take::item_id;
-use super::{Human, Inspector, OperationError, Operations, Owner, typed};
+use super::{Human, Inspector, OperationError, Operations, Owner};
+use crate::api::envelope::unexpected;
 use crate::api::envelope::{invalid, retry};
 
 const NOTE_CHARS_MAX: usize = 1000;
@@ -56,7 +57,7 @@ impl Operations {
                 .ok_or_else(|| Refusal::new(Code::Invalid, "item: must be the id of a work item of this run"))
         };
         let item = query.item.as_deref().map(number).transpose()?;
-        Ok(typed(&self.api.stored_actions(caller, ActionsOf { run, item }).await?)?)
+        Ok(RunActions::of(&self.api.stored_actions(caller, ActionsOf { run, item }).await?).map_err(unexpected)?)
     }
 
     /// Records whether a call happened, skips an action, or allows a second effect. A step that has waited only for this goes on.
@@ -205,7 +206,7 @@ impl Operations {
         let mut decider = Caller::clone(caller);
         decider.grant(Grant::Actions);
         self.api.repair_run(&decider, id, run, Action::Decide(Box::new(decide))).await?;
-        Ok(typed(&self.api.find_run(caller, run).await?)?)
+        Ok(self.api.find_run(caller, run).await?)
     }
 
     /// Lets a recorded tool call no longer count, so that its step can make another.

@@ -1,13 +1,13 @@
 //! Cancels many runs at once.
 
 use futures_util::StreamExt as _;
-use quorate_model::admin::{CancelRuns, CancelledRun, CancelledRuns, ErrorDetails, FoundRun};
+use quorate_model::admin::{CancelRuns, CancelledRun, CancelledRuns, ErrorDetails};
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::{Caller, Refusal, RunId};
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::refuse::{run_ended, run_not_found};
 
-use super::{OperationError, Operations, Owner, typed};
+use super::{OperationError, Operations, Owner};
 
 const RUNS_MAX: usize = 100;
 const REASON_BYTES_MAX: usize = 4096;
@@ -43,7 +43,7 @@ impl Operations {
 
     async fn check_open(&self, caller: &Owner, run: &str) -> Result<(), Refusal> {
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
-        let run: FoundRun = typed(&self.api.find_run(caller, run).await?)?;
+        let run = self.api.find_run(caller, run).await?;
         caller.check(&run.process)?;
         if matches!(&*run.state, "active" | "waiting") { Ok(()) } else { Err(run_ended()) }
     }

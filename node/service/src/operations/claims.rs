@@ -1,13 +1,13 @@
 //! Ends a claim whose holder hangs or is gone (CLAIM-GIVE-BACK).
 
-use quorate_model::admin::{EndClaimRequest, EndedClaim, FoundRun};
+use quorate_model::admin::{EndClaimRequest, EndedClaim};
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
 use quorate_proto::{FeatureLevels, RunId};
 use quorate_statemachine::shard::refuse::{claimed_by_another_holder, not_claimed, run_not_found};
 
 use super::runs::check_reason;
-use super::{OperationError, Operations, Owner, typed};
+use super::{OperationError, Operations, Owner};
 
 impl Operations {
     /// Makes a claimed step ready at once. The holder is not stopped, but can no longer submit.
@@ -22,7 +22,7 @@ impl Operations {
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         let ended = EndedClaim { run: run.to_string(), step: step.clone(), holder: None, dry_run };
         if dry_run {
-            let found: FoundRun = typed(&self.api.find_run(caller, run).await?)?;
+            let found = self.api.find_run(caller, run).await?;
             caller.check(&found.process)?;
             let open = found.open.into_iter().find(|open| open.id == step);
             let present = open.and_then(|open| open.claimed_by).ok_or_else(not_claimed)?;

@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
 use futures_util::StreamExt as _;
 use quorate_model::admin::{
@@ -19,7 +18,7 @@ use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::questions::table::Denial;
 use sha2::{Digest, Sha256};
 
-use super::{Inspector, OperationError, Operations, Owner, typed};
+use super::{Inspector, OperationError, Operations, Owner};
 use crate::api::envelope::retry;
 
 const GROUPS_MAX: usize = 200;
@@ -46,9 +45,8 @@ struct Escalation {
 }
 
 impl Escalation {
-    fn read(listed: &Object) -> Result<Self, Refusal> {
-        let StuckStep { run, step_id: step, since, escalation, tool_calls, question, needs_own_decision, .. } =
-            typed(listed)?;
+    fn read(listed: StuckStep) -> Result<Self, Refusal> {
+        let StuckStep { run, step_id: step, since, escalation, tool_calls, question, needs_own_decision, .. } = listed;
         let item = run.open.iter().find(|open| open.id == step).and_then(|open| open.work_item.as_ref()?.parse().ok());
         let (item, escalation) = item.zip(escalation).ok_or_else(|| retry("unexpected answer of the shard"))?;
         let line = first_line(&escalation.note);
@@ -85,7 +83,7 @@ impl Operations {
     /// Groups the open escalations by process, step and note.
     pub async fn escalation_groups(&self, caller: &Inspector) -> Result<EscalationGroups, OperationError> {
         let (mut groups, mut read) = (BTreeMap::new(), 0);
-        let add = |listed: &Object| {
+        let add = |listed| {
             read += 1;
             if read > ESCALATIONS_MAX {
                 return Ok(false);
@@ -147,7 +145,7 @@ impl Operations {
         let (until, limit) = check(group, &request)?;
         let ReturnGroupRequest { note, dry_run, .. } = request;
         let (mut items, mut read, mut is_past_until) = (Vec::new(), 0, false);
-        let add = |listed: &Object| {
+        let add = |listed| {
             let found = Escalation::read(listed)?;
             is_past_until = until.is_some_and(|until| Timestamp::parse(&found.since) > Some(until));
             read += 1;

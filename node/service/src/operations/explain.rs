@@ -10,7 +10,7 @@ use quorate_statemachine::shard::read::is_assigned;
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::assignees::{invalid, known};
-use super::{OperationError, Operations, typed};
+use super::{OperationError, Operations};
 
 const ASSUMED: &str = "A token or key can make somebody a machine, or limit an agent. To include that, ask with it.";
 
@@ -28,7 +28,7 @@ impl Operations {
             (Some(process), None) => (process.clone(), self.process_rights(caller, &who, process).await?),
             (None, Some(run)) => {
                 let id = run.parse().ok().filter(|_| !caller.is_machine()).ok_or_else(run_not_found)?;
-                let run: FoundRun = typed(&self.api.find_run(caller, id).await?)?;
+                let run = self.api.find_run(caller, id).await?;
                 let rights = self.run_rights(&who, id, &run).await?;
                 (run.process, rights)
             }

@@ -37,6 +37,6 @@ impl Operations {
         caller.check(process)?;
         let (found, _) = self.api.figure_runs(caller, process, query).await?;
         let names = self.names(&caller.org).await;
-        Ok(run_page(&found.items, found.next, &names)?)
+        Ok(run_page(found, &names))
     }
 }

@@ -70,7 +70,6 @@ use quorate_raft::groups::{GroupState, Unavailable};
 use quorate_statemachine::rights;
 use quorate_statemachine::store::Fatal;
 
-pub use crate::api::envelope::typed;
 pub use access::{
     Auditor, BackupStarter, Human, Inspector, OperatedBy, Operator, Owner, ProcessRole, Publisher, ServerOperator,
     StatusReader, Viewer, who,

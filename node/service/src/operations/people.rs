@@ -1,7 +1,6 @@
 //! What people do besides single decisions: they comment and ask, approve several items at once, and suggest drafts.
 
 use agentprocess::time::Timestamp;
-use quorate_model::admin::FoundRun;
 use quorate_proto::catalog::{CatalogCommand, ChangeId, SuggestedBindings, SuggestedFiles};
 use quorate_proto::comment::{COMMENT_CHARS_MAX, Comment, Question};
 use quorate_proto::shard::{Action, Decide, Decision, Notification, ShardCommand};
@@ -13,7 +12,7 @@ use quorate_views::View as _;
 
 use super::drafts::to_strings;
 use super::take::item_id;
-use super::{Human, OperationError, Operations, Publisher, Viewer, typed};
+use super::{Human, OperationError, Operations, Publisher, Viewer};
 use crate::jobs::notices::DRAFT_SUGGESTED;
 
 const SUGGESTION_BYTES_MAX: usize = 256 << 10;
@@ -60,7 +59,7 @@ impl Operations {
         if agentprocess::is_valid_person(&name) {
             return Ok(Assigned::Person(name));
         }
-        let run: FoundRun = typed(&self.api.find_run(caller, run).await?)?;
+        let run = self.api.find_run(caller, run).await?;
         let is_requester = !run.started_by_agent && run.started_by == name;
         if is_requester || self.colleagues(caller).await?.iter().any(|colleague| colleague.id == name) {
             return Ok(Assigned::Identity(name));

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use quorate_model::admin::{
-    AssignedTo, ErrorDetails, FoundRun, ItemRules, ReassignRequest, ReassignedItem, Reassignment, Subject,
-    WORK_ITEMS_MAX,
+    AssignedTo, ErrorDetails, ItemRules, ReassignRequest, ReassignedItem, Reassignment, Subject, WORK_ITEMS_MAX,
 };
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
@@ -23,7 +22,7 @@ use tokio::time::{Instant, timeout};
 use super::assignees::{invalid, people};
 use super::runs::check_reason;
 use super::take::item_id;
-use super::{Human, OperationError, Operations, typed};
+use super::{Human, OperationError, Operations};
 use crate::api::envelope::retry;
 
 /// The number of items to read or to change at the same time.
@@ -194,7 +193,7 @@ impl BulkReassignment<'_> {
 
     async fn find(&self, name: &str) -> Result<OpenWorkItem, Refusal> {
         let id = item_id(name)?;
-        let mut run: FoundRun = typed(&self.operations.api.find_run(self.caller, id.run).await?)?;
+        let mut run = self.operations.api.find_run(self.caller, id.run).await?;
         let step =
             run.open.into_iter().find(|step| step.work_item.as_deref() == Some(name)).ok_or_else(item_not_open)?;
         let (from, is_test) = (step.assigned_to.ok_or_else(item_not_open)?, run.mode == "test");

@@ -15,7 +15,7 @@ use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::assignees::{invalid, known};
 use super::runs::check_reason;
-use super::{Inspector, OperationError, Operations, Operator, Owner, typed};
+use super::{Inspector, OperationError, Operations, Operator, Owner};
 
 const NAMES_AT_ONCE: usize = 1000;
 
@@ -105,7 +105,7 @@ impl Operations {
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         self.api.require_level(FeatureLevels::CONTROLS).await?;
         self.api.repair_run(caller, id, run, Action::RemoveReader { run, reader, reason }).await?;
-        Ok(typed(&self.api.find_run(caller, run).await?)?)
+        Ok(self.api.find_run(caller, run).await?)
     }
 
     /// Signs a person out of the pages in all browsers.

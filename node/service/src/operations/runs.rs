@@ -1,14 +1,14 @@
 //! Legal holds, erasure, escalation and reminders.
 
 use quorate_model::admin::{
-    EraseRunRequest, ErasedRun, EscalateRequest, EscalatedStep, FoundRun, HoldRequest, LegalHold, RemindRequest,
-    Reminders, RunReminder,
+    EraseRunRequest, ErasedRun, EscalateRequest, EscalatedStep, HoldRequest, LegalHold, RemindRequest, Reminders,
+    RunReminder,
 };
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::{Caller, Code, Refusal, ReminderRefusal, RunId, WorkItemId};
 use quorate_statemachine::shard::refuse::run_not_found;
 
-use super::{OperationError, Operations, Operator, Owner, typed};
+use super::{OperationError, Operations, Operator, Owner};
 
 const REASON_BYTES_MAX: usize = 4096;
 const REMINDED_RUNS_MAX: usize = 1000;
@@ -101,7 +101,7 @@ impl Operations {
         }
         let mut managed = Vec::new();
         for run in runs {
-            match self.api.find_run(caller, run).await.and_then(|found| typed::<FoundRun>(&found)) {
+            match self.api.find_run(caller, run).await {
                 Ok(found) => managed.extend(caller.covers(&found.process).then_some(run)),
                 Err(refusal) if refusal.code == Code::NotFound => {}
                 Err(refusal) => return Err(refusal),

@@ -7,7 +7,7 @@ use quorate_proto::shard::Action;
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::runs::check_reason;
-use super::{Human, OperationError, Operations, Owner, typed};
+use super::{Human, OperationError, Operations, Owner};
 
 impl Operations {
     /// Asks the operators to cancel a run. The shard checks that the caller has started it.
@@ -21,7 +21,7 @@ impl Operations {
         check_reason(&reason)?;
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         self.api.repair_run(caller, id, run, Action::RequestStop { run, reason }).await?;
-        Ok(typed(&self.api.find_run(caller, run).await?)?)
+        Ok(self.api.find_run(caller, run).await?)
     }
 
     pub async fn decline_stop(
@@ -34,6 +34,6 @@ impl Operations {
         check_reason(&reason)?;
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         self.api.repair_run(caller, id, run, Action::DeclineStop { run, reason }).await?;
-        Ok(typed(&self.api.find_run(caller, run).await?)?)
+        Ok(self.api.find_run(caller, run).await?)
     }
 }

@@ -5,7 +5,7 @@ use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
 use quorate_proto::{Code, FeatureLevels, Refusal, WorkItemId};
 
-use super::{Human, OperationError, Operations, typed};
+use super::{Human, OperationError, Operations};
 
 impl Operations {
     /// Makes the caller the only assignee of an item, or gives the item back to its group. The shard checks who may.
@@ -20,7 +20,7 @@ impl Operations {
         let item = item_id(item)?;
         let action = if is_taken { Action::TakeItem { item } } else { Action::ReleaseItem { item } };
         self.api.repair_run(caller, id, item.run, action).await?;
-        Ok(typed(&self.api.find_run(caller, item.run).await?)?)
+        Ok(self.api.find_run(caller, item.run).await?)
     }
 }
 

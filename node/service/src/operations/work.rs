@@ -6,7 +6,7 @@ use quorate_model::admin::{WORK_ITEMS_MAX, WaitingItem, WorkPage, WorkQuery};
 use quorate_proto::{Assigned, WorkFilter};
 
 use super::assignees::{invalid, known};
-use super::{Human, OperationError, Operations, typed};
+use super::{Human, OperationError, Operations};
 
 const LIMIT: usize = 100;
 
@@ -43,10 +43,7 @@ impl Operations {
         }
         let filter = WorkFilter { assigned: assigned.into_iter().collect(), process, version, role };
         let found = self.api.waiting_items(caller, &filter, cursor.as_deref(), limit).await?;
-        let mut items = Vec::new();
-        for item in &found.items {
-            items.extend(WaitingItem::of(typed(item)?));
-        }
+        let items = found.items.into_iter().filter_map(WaitingItem::of).collect();
         Ok(WorkPage { items, next: found.next, groups: groups.into_iter().collect() })
     }
 }

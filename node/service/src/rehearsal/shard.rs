@@ -104,7 +104,7 @@ impl Shard {
 
     pub(super) fn state(&self) -> Result<State, Fatal> {
         let json = read::get_run(&self.store, &self.machine.definitions, ORG, RUN, self.now)?.ok_or_else(no_run)?;
-        let view: RunView = view::read(&json).map_err(|error| Fatal(error.to_string()))?;
+        let view = RunView::read(&json).map_err(|error| Fatal(error.to_string()))?;
         let mut shown = BTreeMap::new();
         for item in &view.work_items {
             let number = item.id.parse::<WorkItemId>().ok().map(|id| id.number);
@@ -120,7 +120,7 @@ impl Shard {
         }
         let wanted = [ActionsOf { run: RUN, item }];
         let found = actions::view::of_runs(&self.store, &self.machine.definitions, self.now, ORG, &wanted, u64::MAX)?;
-        view::actions::read(&found.first().ok_or_else(no_run)?.1).map_err(|error| Fatal(error.to_string()))
+        view::actions::of(&found.first().ok_or_else(no_run)?.1).map_err(|error| Fatal(error.to_string()))
     }
 
     pub(super) fn changes(&self, revision: u64) -> Result<Vec<Change>, Fatal> {

@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 #[derive(Template)]
 #[template(path = "cluster_question.html")]
@@ -97,7 +97,7 @@ pub(super) async fn ask(
         effects,
         button: action.name(),
         is_final,
-        request: uuid::Uuid::new_v4().to_string(),
+        request: new_request(),
     }))
 }
 

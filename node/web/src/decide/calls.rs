@@ -14,7 +14,6 @@ use quorate_model::admin::{CallAnswer, RecordedCall, RunCalls, SettleCallRequest
 use quorate_proto::bindings::Principal;
 use serde::Deserialize;
 use serde_json::json;
-use uuid::Uuid;
 
 use crate::Web;
 use crate::actions::CallList;
@@ -24,7 +23,7 @@ use crate::item::decided::DecisionConfirmation;
 use crate::item::run::{Item, Run};
 use crate::time::Moment;
 use crate::visible::visible_html;
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 #[derive(Template)]
 #[template(path = "calls.html")]
@@ -141,7 +140,7 @@ impl CallsPage {
             actions: CallList::of_run(web, visitor, run.id()?, None).await?,
             answerers: answerers(web, visitor, run, found).await?,
             items,
-            request: Uuid::new_v4().to_string(),
+            request: new_request(),
         })
     }
 

@@ -12,7 +12,7 @@ use quorate_model::story::{Story, Wording};
 use quorate_model::view::Change;
 use quorate_proto::comment::COMMENT_CHARS_MAX;
 use quorate_proto::released_texts::EVIDENCE_ISSUE;
-use quorate_service::operations::{NewComment, typed};
+use quorate_service::operations::NewComment;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -25,7 +25,7 @@ use crate::form::{FormData, people_list};
 use crate::frame::{Frame, Section, html};
 use crate::item::run::Run;
 use crate::story::{Entry, Reader, cited_files};
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 #[derive(Deserialize)]
 pub(super) struct Purpose {
@@ -71,7 +71,6 @@ pub(super) async fn show(
 async fn page(web: &Web, visitor: &Visitor, run: &Run, purpose: Purpose, posted: &FormData) -> Result<Page, PageError> {
     let (caller, clock, id) = (&visitor.caller, &visitor.clock, run.id()?);
     let (found, journal) = tokio::try_join!(web.api.find_run(caller, id), web.api.long_journal(caller, id, None))?;
-    let found: FoundRun = typed(&found)?;
     let mut changes: Vec<Change> = journal.changes.iter().map(read_view).collect::<Result<_, _>>()?;
     changes.retain(|change| change.comment().is_some());
     let names = web.names(&caller.org).await;
@@ -107,7 +106,7 @@ async fn page(web: &Web, visitor: &Visitor, run: &Run, purpose: Purpose, posted:
         issues: Vec::new(),
         limit: Limit::read(web, visitor).await?,
         people,
-        request: uuid::Uuid::new_v4().to_string(),
+        request: new_request(),
         run: found,
     })
 }

@@ -8,7 +8,6 @@ use quorate_model::story::{Story, Wording};
 use quorate_model::view::StepDecision;
 use quorate_model::view::own_part;
 use quorate_service::api::FileInfos;
-use uuid::Uuid;
 
 use super::amend::TICKED;
 use super::approval::{Approval, read_changes};
@@ -35,7 +34,7 @@ use crate::prose;
 use crate::story::{LabeledValue, Reader, cited_files, size};
 use crate::time::Moment;
 use crate::tour::Guide;
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 /// What a form was sent with, to show it again.
 #[derive(Default)]
@@ -234,7 +233,7 @@ impl Page {
             due: item.view.due.as_deref().and_then(Timestamp::parse).map(|due| clock.moment(due)),
             exact_due: item.view.due.as_deref().and_then(|due| reader.moment(due)),
             is_overdue: run.is_overdue(item),
-            request: Uuid::new_v4().to_string(),
+            request: new_request(),
             snapshot: item.view.snapshot.clone(),
             seen: seen(run),
             people: form::address_list(web, visitor, &item.view.output()).await,

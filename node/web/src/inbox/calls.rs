@@ -26,7 +26,7 @@ pub(super) async fn read(web: &Web, visitor: &Visitor) -> Option<UnsettledCallLi
     let names = web.names(&visitor.caller.org).await;
     let row = |step: &StuckStep| Row {
         run: step.run.id.clone(),
-        name: crate::runs::name(&step.run, &names.titles(&step.run.process)),
+        name: step.run.name(&names.titles(&step.run.process)),
         calls: step.calls_text(),
     };
     Some(UnsettledCallList { rows: steps.iter().map(row).collect(), has_more })

@@ -15,11 +15,7 @@ pub(super) struct Asked {
 pub(super) fn for_person(runs: &[FoundRun], caller: &Caller, names: &Names) -> Vec<Asked> {
     let asked = |run: &FoundRun| {
         let question = run.questions.iter().find(|question| question.is_for(caller))?;
-        Some(Asked {
-            run: run.id.clone(),
-            name: crate::runs::name(run, &names.titles(&run.process)),
-            by: names.of(&question.by),
-        })
+        Some(Asked { run: run.id.clone(), name: run.name(&names.titles(&run.process)), by: names.of(&question.by) })
     };
     runs.iter().filter_map(asked).collect()
 }

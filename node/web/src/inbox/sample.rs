@@ -10,11 +10,10 @@ use quorate_statemachine::catalog::read;
 use quorate_statemachine::rights;
 use serde::Deserialize;
 use serde_json::json;
-use uuid::Uuid;
 
 use crate::Web;
 use crate::error::PageError;
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 /// The name of the sample process in `examples/`.
 const PROCESS: &str = "order-check";
@@ -24,7 +23,7 @@ pub(super) fn offer(web: &Web, catalog: &GroupState, visitor: &Visitor) -> Resul
     let latest = read::latest(catalog, &visitor.caller.org, PROCESS);
     let has_process = latest.map_err(|error| PageError::internal(&error.to_string()))?.is_some();
     let may_start = rights::change(&visitor.caller).is_ok();
-    Ok((has_process && may_start && !web.dev_people.is_empty()).then(|| Uuid::new_v4().to_string()))
+    Ok((has_process && may_start && !web.dev_people.is_empty()).then(new_request))
 }
 
 #[derive(Deserialize)]

@@ -29,7 +29,7 @@ use crate::item::decided::ClosedWorkItem;
 use crate::item::run::Run;
 use crate::lists::{Versions, with_query};
 use crate::visible::visible_html;
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 const ROWS_MAX: usize = 50;
 const AT_ONCE: usize = 8;
@@ -183,7 +183,7 @@ async fn page(web: &Web, visitor: &Visitor, target: &Target) -> Result<Page, Pag
         sums: sums.lines(),
         left_out,
         more: ids.len() - seen,
-        request: uuid::Uuid::new_v4().to_string(),
+        request: new_request(),
         approved: None,
         refused: Vec::new(),
     })

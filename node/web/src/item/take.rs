@@ -4,11 +4,10 @@ use std::sync::Arc;
 
 use axum::extract::{Form, Path, State};
 use axum::response::Redirect;
-use quorate_model::admin::{FoundRun, StopRequest};
+use quorate_model::admin::StopRequest;
 use quorate_model::view::offer_of;
 use quorate_proto::question::Offer;
 use quorate_proto::{FeatureLevels, Refusal, RunId};
-use quorate_service::operations::typed;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -38,7 +37,7 @@ pub(crate) struct DecisionEligibility {
 
 impl DecisionEligibility {
     pub(crate) async fn read(web: &Web, visitor: &Visitor, run: RunId, item: &Item) -> Result<Self, Refusal> {
-        let mut run: FoundRun = typed(&web.api.find_run(&visitor.caller, run).await?)?;
+        let mut run = web.api.find_run(&visitor.caller, run).await?;
         let rules = run.item_rules.remove(&item.view.id).unwrap_or_default();
         let is_assigned = item.may_decide(&visitor.caller) || rules.assignee_id.as_ref() == Some(&visitor.caller.id);
         let obstacle = rules.obstacle(&visitor.caller).filter(|_| is_assigned);

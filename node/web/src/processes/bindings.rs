@@ -13,12 +13,12 @@ use quorate_proto::titles::Titles;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use serde_json::json;
 
-use super::{catalog, damaged, new_request, version};
+use super::{catalog, damaged, version};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
 use crate::runs::work::{address, waiting};
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 /// The names of the form's fields begin with this.
 const FIELD: &str = "role.";

@@ -12,11 +12,11 @@ use quorate_statemachine::catalog::{bindings, read};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{Head, catalog, new_request};
+use super::{Head, catalog};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 #[derive(Template)]
 #[template(path = "bindings.html")]

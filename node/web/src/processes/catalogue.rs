@@ -20,7 +20,7 @@ use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
 use crate::lists::with_query;
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 const PER_PAGE: usize = 50;
 /// Names are read in portions of this size.
@@ -87,7 +87,7 @@ pub(super) async fn show(
             suggestions.push((found, by, address));
         }
     }
-    Ok(html(&Catalogue { frame, q: filter.q, items, next, drafts, suggestions, request: super::new_request() }))
+    Ok(html(&Catalogue { frame, q: filter.q, items, next, drafts, suggestions, request: new_request() }))
 }
 
 #[derive(Deserialize)]

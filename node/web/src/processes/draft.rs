@@ -18,12 +18,12 @@ use super::bindings::{RoleForm, chosen, groups};
 use super::changes::{Change, compare};
 use super::lines::{Line, difference};
 use super::workflow::compare_workflows;
-use super::{Maps, catalog, damaged, new_request, writing_tools};
+use super::{Maps, catalog, damaged, writing_tools};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
 use crate::time::Moment;
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 #[derive(Template)]
 #[template(path = "draft.html")]

@@ -26,12 +26,12 @@ use super::import::import_draft;
 use super::origin::{OpenedDocument, Origin, SUGGESTION};
 use super::reference::{self, Heading};
 use super::rehearsal::{self, Panel};
-use super::{Maps, bindings_file, new_request, refused, words, writing_tools};
+use super::{Maps, bindings_file, refused, words, writing_tools};
 use crate::Web;
 use crate::error::PageError;
 use crate::form::{FormData, people_list};
 use crate::frame::{Frame, Section, html};
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 /// Maximum size of the form: the largest process, its rules and all moves, with room for percent-encoding.
 pub(super) const FORM_BYTES_MAX: usize = 5 << 20;

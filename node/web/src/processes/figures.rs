@@ -15,7 +15,7 @@ use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use quorate_model::admin::{FigureRunsQuery, FiguresQuery, FoundRun, ProcessFigures};
+use quorate_model::admin::{FigureRunsQuery, FiguresQuery, ProcessFigures};
 use quorate_model::figures::csv;
 use quorate_model::figures::summary::{Headline, headlines, limits};
 use quorate_model::figures::tables::{Part, Table, notes, open_work, parts, warnings};
@@ -23,7 +23,6 @@ use quorate_model::schedule::check_zone;
 use quorate_model::sentence::{capital, subject_name};
 use quorate_proto::titles::Titles;
 use quorate_service::api::envelope::invalid;
-use quorate_service::operations::typed;
 
 use super::charts::{Chart, charts};
 use super::{Head, Maps, catalog, version};
@@ -214,8 +213,7 @@ async fn runs(
     let row = version(&catalog(&web).await?, &visitor, &name, query.version)?;
     let (found, selection) = web.api.figure_runs(&visitor.caller, &name, &query).await?;
     let mut runs = Vec::new();
-    for item in &found.items {
-        let run: FoundRun = typed(item)?;
+    for run in found.items {
         let steps = run.open.iter().map(|step| visitor.clock.titles.step(&step.id)).collect::<Vec<_>>().join(", ");
         runs.push(RunRow {
             name: run.subject.map_or_else(|| run.id.clone(), |subject| subject_name(&subject.field, &subject.value)),

@@ -15,11 +15,11 @@ use quorate_workflow::read_process;
 use serde_json::json;
 
 use super::lines::{Issue, Line, issue, with_issues};
-use super::{new_request, refused};
+use super::refused;
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 #[derive(Template)]
 #[template(path = "import.html")]

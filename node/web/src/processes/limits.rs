@@ -8,10 +8,10 @@ use quorate_model::admin::{ActionLimit, ActionLimits};
 use quorate_proto::tools::ToolRules;
 use serde_json::json;
 
-use super::{ChangeForm, new_request};
+use super::ChangeForm;
 use crate::Web;
 use crate::error::PageError;
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 /// The data of the template `process_limits.html`.
 #[derive(Default)]

@@ -173,10 +173,6 @@ struct ChangeForm {
     request: String,
 }
 
-fn new_request() -> String {
-    uuid::Uuid::new_v4().to_string()
-}
-
 async fn catalog(web: &Web) -> Result<GroupState, PageError> {
     web.catalog().await.map_err(|unavailable| {
         tracing::warn!(reason = unavailable.0, "the catalog did not respond in time");

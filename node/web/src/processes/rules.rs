@@ -20,14 +20,14 @@ use quorate_statemachine::catalog::read::VersionRow;
 use serde_json::json;
 
 use super::rule_forms::{self, ComparableField};
-use super::{Head, new_request, writing_tools};
+use super::{Head, writing_tools};
 use crate::Web;
 use crate::error::PageError;
 use crate::form::{self, Field, FormData};
 use crate::frame::{Frame, Section, html};
 use crate::lists::person_named;
 use crate::time::Moment;
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 /// The options of a form control, as values and labels.
 type Choices = Vec<(String, String)>;

@@ -8,10 +8,9 @@ use quorate_model::admin::ScheduleStatus;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::new_request;
 use crate::Web;
 use crate::error::PageError;
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 /// The data of the template `schedules.html`.
 #[derive(Default)]

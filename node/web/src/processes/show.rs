@@ -20,12 +20,12 @@ use super::bindings::{RoleForm, groups};
 use super::limits::Limits;
 use super::schedules::Schedules;
 use super::steps::{StepText, steps};
-use super::{ChangeForm, Head, Maps, catalog, damaged, new_request, version, words, writing_tools};
+use super::{ChangeForm, Head, Maps, catalog, damaged, version, words, writing_tools};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
 use crate::prose;
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 #[derive(Deserialize)]
 pub(super) struct Options {

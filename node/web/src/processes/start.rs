@@ -18,14 +18,14 @@ use quorate_statemachine::shard::data::hex;
 use sha2::{Digest, Sha256};
 
 use super::steps::due;
-use super::{Head, catalog, new_request, version, words};
+use super::{Head, catalog, version, words};
 use crate::Web;
 use crate::decide::receive;
 use crate::error::PageError;
 use crate::form::{self, Field, FormData};
 use crate::frame::{Frame, Section, html};
 use crate::tour::Guide;
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 #[derive(Template)]
 #[template(path = "start.html")]

@@ -14,12 +14,12 @@ use serde_json::json;
 use super::changes::{Change, compare, compare_bindings};
 use super::lines::{Line, difference};
 use super::workflow::compare_workflows;
-use super::{ChangeForm, Head, catalog, damaged, new_request, version};
+use super::{ChangeForm, Head, catalog, damaged, version};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
 use crate::time::Moment;
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 const PER_PAGE: usize = 50;
 

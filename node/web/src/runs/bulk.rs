@@ -12,7 +12,6 @@ use axum::routing::get;
 use futures_util::future::join_all;
 use quorate_model::admin::{CancelRuns, RemindRequest, RunQuery, RunReminder, WorkQuery};
 use quorate_proto::RunId;
-use quorate_service::operations::typed;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -20,9 +19,8 @@ use super::super::Web;
 use super::super::error::{PageError, no_page};
 use super::super::form::FormData;
 use super::super::frame::{Frame, Section, html};
-use super::super::visitor::Visitor;
+use super::super::visitor::{Visitor, new_request};
 use super::work::read_query;
-use super::{name, new_request};
 
 /// One operation cancels at most this many runs at once.
 const RUNS_PER_REQUEST: usize = 100;
@@ -132,9 +130,8 @@ impl BulkPage {
         let known = web.names(&visitor.caller.org).await;
         let names = join_all(results.iter().map(async |(id, _)| {
             let run: RunId = id.parse().ok()?;
-            let found: quorate_model::admin::FoundRun =
-                typed(&web.api.find_run(&visitor.caller, run).await.ok()?).ok()?;
-            Some((id.clone(), name(&found, &known.titles(&found.process))))
+            let found = web.api.find_run(&visitor.caller, run).await.ok()?;
+            Some((id.clone(), found.name(&known.titles(&found.process))))
         }));
         let names: BTreeMap<_, _> = names.await.into_iter().flatten().collect();
         let runs = results.into_iter().map(|(id, reason)| {
@@ -150,7 +147,7 @@ impl BulkPage {
             good: good.into_iter().map(|(_, run)| run).collect(),
             bad: bad.into_iter().map(|(_, run)| run).collect(),
             has_more: false,
-            request: new_request()?,
+            request: new_request(),
         })
     }
 }

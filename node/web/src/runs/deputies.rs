@@ -18,14 +18,13 @@ use serde_json::json;
 
 use super::assignee::{self, Controls};
 use super::moves::ActorBadge;
-use super::new_request;
 use super::work::own_name;
 use crate::Web;
 use crate::error::PageError;
 use crate::form::FormData;
 use crate::frame::{Frame, Section, html};
 use crate::time::{Clock, Moment};
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new().route("/deputies", get(show).post(set)).route("/deputies/remove", post(remove))
@@ -93,7 +92,7 @@ async fn page(web: &Web, visitor: &Visitor, form: &FormData, issues: Vec<String>
         last: text("last"),
         warned: text("warned"),
         zone: visitor.clock.zone_name().to_owned(),
-        request: new_request()?,
+        request: new_request(),
     })
 }
 

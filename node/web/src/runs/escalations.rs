@@ -18,12 +18,11 @@ use quorate_statemachine::shard::refuse::run_not_found;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{name, new_request};
 use crate::Web;
 use crate::error::PageError;
 use crate::frame::{Frame, Section, html};
 use crate::time::{Clock, Moment};
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 /// The page of a group names this many of its runs.
 const RUNS_SHOWN: usize = 20;
@@ -104,7 +103,7 @@ async fn try_return(
     let groups = web.operations.escalation_groups(&owner.inspector()).await?.groups;
     let group = groups.into_iter().find(|group| group.id == id);
     let group = group.ok_or_else(|| PageError::not_found("This group has no open escalation any more."))?;
-    let (request, until) = (new_request()?, Some(group.last.clone()));
+    let (request, until) = (new_request(), Some(group.last.clone()));
     let input = ReturnGroupRequest { note: String::new(), until, limit: Some(RUNS_SHOWN), dry_run: true };
     let ReturnedGroup { returned, failed, .. } = send(&web, &visitor, &request, id, input).await?;
     let oldest: Vec<_> = returned.into_iter().chain(failed.into_iter().map(|step| step.run)).collect();
@@ -123,7 +122,7 @@ async fn try_return(
 async fn with_name(web: &Web, owner: &Owner, run: String) -> (String, String) {
     let found = web.operations.show_run(&owner.inspector(), &run).await;
     let names = web.names(&owner.org).await;
-    (run.clone(), found.map_or(run, |found| name(&found, &names.titles(&found.process))))
+    (run.clone(), found.map_or(run, |found| found.name(&names.titles(&found.process))))
 }
 
 async fn send(

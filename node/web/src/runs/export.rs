@@ -23,10 +23,8 @@ use quorate_model::view::shown::as_declared;
 use quorate_proto::Refusal;
 use quorate_service::api::Names;
 use quorate_service::api::envelope::invalid;
-use quorate_service::operations::typed;
 
 use super::filter::Vocabulary;
-use super::name;
 use crate::Web;
 use crate::backend::read_view;
 use crate::error::PageError;
@@ -76,7 +74,7 @@ async fn read_all(web: &Web, visitor: &Visitor, form: &RunQuery) -> Result<CsvTa
     let mut sheet = CsvTable::default();
     loop {
         let found = web.api.search_runs(&visitor.caller, &query, RUNS_PER_SEARCH).await?;
-        let runs = found.items.iter().map(typed).collect::<Result<Vec<FoundRun>, Refusal>>()?;
+        let runs = found.items;
         let catalog = web.catalog().await.map_err(Refusal::from)?;
         let versions = Versions::read(&catalog, org, runs.iter().map(|run| (&*run.process, run.version)).collect())?;
         let names = web.names(org).await;
@@ -86,7 +84,7 @@ async fn read_all(web: &Web, visitor: &Visitor, form: &RunQuery) -> Result<CsvTa
                 let Some(view) = view else { continue };
                 let first = first_cells(
                     &view,
-                    &name(run, &names.titles(&run.process)),
+                    &run.name(&names.titles(&run.process)),
                     &names.of(&run.started_by),
                     &visitor.clock,
                 );

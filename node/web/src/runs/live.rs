@@ -12,7 +12,6 @@ use axum::routing::get;
 use quorate_http::http::serve::Stopping;
 use quorate_model::admin::FoundRun;
 use quorate_proto::RunId;
-use quorate_service::operations::typed;
 use quorate_statemachine::shard::refuse::run_not_found;
 use serde::Deserialize;
 use serde_json::json;
@@ -100,7 +99,7 @@ async fn changes(
         if web.api.run_revision(&visitor.caller, id).await? != shown.revision {
             break true;
         }
-        let run: FoundRun = typed(&web.api.find_run(&visitor.caller, id).await?)?;
+        let run = web.api.find_run(&visitor.caller, id).await?;
         while lacks_agent(&web, &visitor, &run) == shown.lacks_agent {
             tokio::select! {
                 biased;

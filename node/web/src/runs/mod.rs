@@ -27,14 +27,8 @@ pub(crate) mod work;
 use std::sync::Arc;
 
 use axum::Router;
-use quorate_model::admin::FoundRun;
-use quorate_model::sentence::subject_name;
-use quorate_proto::titles::Titles;
-use quorate_service::api::random_bytes;
-use quorate_statemachine::shard::data::hex;
 
 use super::Web;
-use super::error::PageError;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
     Router::new()
@@ -52,16 +46,4 @@ pub(super) fn routes() -> Router<Arc<Web>> {
         .merge(reassign::routes())
         .merge(deputies::routes())
         .merge(stop::routes())
-}
-
-/// The name of a run, or that of its process.
-pub(crate) fn name(run: &FoundRun, titles: &Titles) -> String {
-    run.subject
-        .as_ref()
-        .map_or_else(|| titles.process(&run.process), |subject| subject_name(&subject.field, &subject.value))
-}
-
-/// The id of a change. A form has it from the start, so that a double click takes effect once.
-fn new_request() -> Result<String, PageError> {
-    Ok(hex(&random_bytes::<16>().map_err(|error| PageError::internal(&error.0))?))
 }

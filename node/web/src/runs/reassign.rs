@@ -8,19 +8,18 @@ use axum::extract::{Form, Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
-use quorate_model::admin::{ReassignRequest, ReassignedItem, Reassignment, SetDeputyRequest};
+use quorate_model::admin::{ReassignRequest, ReassignedItem, Reassignment, SetDeputyRequest, run_name};
 use quorate_service::api::Names;
 use serde_json::json;
 
 use super::assignee::{self, Controls};
 use super::deputies::set_deputy;
-use super::new_request;
-use super::work::{address_of, read_query, run_name, waiting};
+use super::work::{address_of, read_query, waiting};
 use crate::Web;
 use crate::error::PageError;
 use crate::form::FormData;
 use crate::frame::{Frame, Section, html};
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 /// The fields that select the items.
 const SELECTION: [&str; 6] = ["item", "person", "group", "process", "version", "role"];
@@ -124,7 +123,7 @@ impl ReassignPage {
             has_left: form.filled("leaver").is_some(),
             outcome,
             leaver: leaver.map(|person| (person.to_owned(), names.of(person))),
-            request: new_request()?,
+            request: new_request(),
         })
     }
 }

@@ -10,7 +10,6 @@ use axum::routing::get;
 use quorate_model::admin::{FoundRun, RunQuery};
 use quorate_proto::Refusal;
 use quorate_proto::controls::Controls;
-use quorate_service::operations::typed;
 use quorate_statemachine::catalog::bindings;
 use serde::Deserialize;
 
@@ -64,8 +63,7 @@ async fn show(
     let mut own = Vec::new();
     for _ in 0..READS_MAX {
         let found = web.api.search_runs(caller, &query, RUNS_PER_READ).await?;
-        let runs = found.items.iter().map(typed).collect::<Result<Vec<FoundRun>, Refusal>>()?;
-        own.extend(runs.into_iter().filter(|run| !run.started_by_agent && run.started_by == caller.id));
+        own.extend(found.items.into_iter().filter(|run| !run.started_by_agent && run.started_by == caller.id));
         query.cursor = found.next;
         if query.cursor.is_none() || own.len() >= ROWS_MIN {
             break;

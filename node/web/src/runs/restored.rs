@@ -15,12 +15,11 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::restore_checklist::Checklist;
-use super::{name, new_request};
 use crate::Web;
 use crate::error::PageError;
 use crate::form::FormData;
 use crate::frame::{Frame, Section, html};
-use crate::visitor::Visitor;
+use crate::visitor::{Visitor, new_request};
 
 /// Maximum size of one run's actions. Larger ones are only counted.
 const ACTION_BYTES_MAX: u64 = 32 << 10;
@@ -74,7 +73,7 @@ impl Row {
             Step { title: titles.step(&id), needs_check, item }
         };
         Self {
-            name: name(&run, &titles),
+            name: run.name(&titles),
             process: titles.process(&run.process),
             key,
             requester: names.of(&run.started_by),
@@ -123,7 +122,7 @@ async fn show(
         rows: found.items.into_iter().map(row).collect(),
         next: found.next,
         asked,
-        request: new_request()?,
+        request: new_request(),
     }))
 }
 

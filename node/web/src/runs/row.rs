@@ -6,7 +6,6 @@ use quorate_proto::{Case, Refusal, RunId};
 use quorate_service::api::Names;
 
 use super::moves::{ActorBadge, StateBadge};
-use super::name;
 use crate::Web;
 use crate::error::PageError;
 use crate::lists::{Number, Versions, first_numbers};
@@ -55,7 +54,7 @@ impl Row {
         let due = run.open.iter().filter_map(|step| step.due.as_deref()).min();
         let process = versions.get((&run.process, run.version)).map(|row| &row.process);
         Self {
-            name: name(&run, &titles),
+            name: run.name(&titles),
             process: titles.process(&run.process),
             tag: StateBadge::of_run(&run),
             outcome: run.outcome.as_deref().map(|outcome| titles.outcome(process, outcome).to_owned()),

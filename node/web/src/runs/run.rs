@@ -18,7 +18,6 @@ use quorate_model::view::shown::Format as _;
 use quorate_model::view::{Change, RunView};
 use quorate_proto::{Refusal, RunId};
 use quorate_raft::blocker::BlockReason;
-use quorate_service::operations::typed;
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::catalog::rows::VersionRow;
 use quorate_statemachine::shard::actions::secrets::MASK;
@@ -31,13 +30,12 @@ use super::super::error::PageError;
 use super::super::frame::{Frame, Section};
 use super::super::time::Moment;
 use super::super::tour::Guide;
-use super::super::visitor::Visitor;
+use super::super::visitor::{Visitor, new_request};
 use super::events::Events;
 use super::live::LiveUpdates;
 use super::marks::marks;
 use super::moves::{PendingStep, StateBadge, moves};
 use super::timeline::{Row, instructions, rows};
-use super::{name, new_request};
 use crate::actions::{CallList, Executed};
 use crate::lists::group_name;
 use crate::story::{Entry, LabeledValue, Reader, cited_files};
@@ -119,7 +117,7 @@ async fn show(
     let revision = web.api.run_revision(caller, id).await?;
     // This one fires due timers, so it comes before the other content.
     let view = web.get_run(caller, &run).await?;
-    let found = async { typed::<FoundRun>(&web.api.find_run(caller, id).await?) };
+    let found = web.api.find_run(caller, id);
     let journal = async {
         if choice.print.is_some() {
             web.api.long_journal(caller, id, choice.before).await
@@ -176,7 +174,7 @@ async fn show(
     let ended = view.run.ended.as_ref();
     // The view was read first. If the run has ended since, the page shows a mix of both states, and must load once more.
     let is_live = ended.is_none() && choice.print.is_none() && choice.before.is_none();
-    let name = name(&found, titles);
+    let name = found.name(titles);
     let moment = |text: &str| visitor.clock.exact(Timestamp::parse(text).unwrap_or(Timestamp(0)));
     Ok(visible_html(&RunPage {
         guide: Guide::for_run(&visitor, &view, &story).filter(|_| choice.print.is_none()),
@@ -214,7 +212,7 @@ async fn show(
         is_requester: !found.started_by_agent && view.run.started_by == caller.id,
         is_printed: choice.print.is_some(),
         printed: visitor.clock.exact(web.now()),
-        request: new_request()?,
+        request: new_request(),
         run: found,
     }))
 }

@@ -8,11 +8,10 @@ use axum::extract::{Query, RawQuery, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use quorate_model::admin::{FoundRun, RunQuery};
+use quorate_model::admin::RunQuery;
 use quorate_model::sentence::quantity;
 use quorate_proto::{FeatureLevels, Refusal, RunCount, RunId};
 use quorate_service::api::envelope::invalid;
-use quorate_service::operations::typed;
 use quorate_statemachine::shard::lists::call_terms::TERMS_PER_CALL_MAX;
 use quorate_statemachine::shard::search_terms::TERMS_PER_RUN_MAX;
 
@@ -102,7 +101,7 @@ async fn show(
     let vocabulary = Vocabulary::read(&catalog, org, &query)?;
     let meant = vocabulary.query(&query, &visitor.clock);
     let found = web.api.search_runs(&visitor.caller, &meant, query.limit.unwrap_or(LIMIT).clamp(1, LIMIT)).await?;
-    let runs = found.items.iter().map(typed).collect::<Result<Vec<FoundRun>, Refusal>>()?;
+    let runs = found.items;
     let is_only_page = query.cursor.is_none() && found.next.is_none();
     if is_only_page
         && runs.is_empty()

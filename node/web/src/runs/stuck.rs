@@ -19,7 +19,6 @@ use super::super::frame::{Frame, Section, html};
 use super::super::time::{Clock, Moment};
 use super::super::visitor::Visitor;
 use super::moves::ActorBadge;
-use super::name;
 use super::work::address_of;
 
 pub(super) fn routes() -> Router<Arc<Web>> {
@@ -126,7 +125,7 @@ impl Row {
     fn of_request(StuckStep { run, since, .. }: StuckStep, clock: &Clock, names: &Names) -> Self {
         let (request, requester) = (run.stop_request.as_ref(), names.of(&run.started_by));
         Self {
-            name: name(&run, &names.titles(&run.process)),
+            name: run.name(&names.titles(&run.process)),
             step: names.titles(&run.process).process(&run.process),
             reason: request.map_or_default(|request| format!("{requester}: “{}”", request.reason)),
             since: clock.moment(
@@ -165,7 +164,7 @@ impl Row {
         let open = step.run.open.iter().find(|open| open.id == step.step_id);
         let item = open.and_then(|open| open.work_item.as_ref()).filter(|_| step.event.is_none());
         Self {
-            name: name(&step.run, &titles),
+            name: step.run.name(&titles),
             step: format!("{}, {}", titles.process(&step.run.process), titles.step(&step.step_id)),
             reason: reason.join(". "),
             since: clock.moment(Timestamp::parse(&step.since).unwrap_or(Timestamp(0))),

@@ -9,9 +9,7 @@ use axum::extract::{Query, State};
 use axum::response::Response;
 use axum::routing::get;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use quorate_model::admin::{AssignedTo, Subject, WORK_ITEMS_MAX, WaitingItem, WorkPage, WorkQuery};
-use quorate_model::sentence::subject_name;
-use quorate_proto::titles::Titles;
+use quorate_model::admin::{AssignedTo, WORK_ITEMS_MAX, WaitingItem, WorkPage, WorkQuery, run_name};
 use quorate_service::api::Names;
 
 use crate::Web;
@@ -65,11 +63,6 @@ pub(crate) async fn waiting(web: &Web, visitor: &Visitor, query: &WorkQuery) -> 
         }
     }
     Ok(all)
-}
-
-/// The name of a run, or that of its process.
-pub(super) fn run_name(subject: Option<&Subject>, process: &str, titles: &Titles) -> String {
-    subject.map_or_else(|| titles.process(process), |subject| subject_name(&subject.field, &subject.value))
 }
 
 #[derive(Template)]

@@ -10,7 +10,7 @@ use quorate_proto::{Assigned, Reassign, WorkItemId};
 use quorate_service::operations::Human;
 use serde_json::{Value, json};
 
-use super::shown::{Shown, to_json};
+use super::shown::Shown;
 use super::{ABSENT, CONTROLLER, TREASURER, treasurer};
 use crate::clients::call::Call;
 use crate::clients::owner::operate;
@@ -61,7 +61,7 @@ pub async fn announce(person: &'static str, view: &'static Value, item: &'static
 pub async fn read_question(person: &'static str, item: &'static Value) -> Option<()> {
     let (node, id) = (dice().any(&world().nodes())?, id_of(item));
     let view = node.ask(|node| async move { node.api.find_run(&caller(person), id.run).await }).await.ok()?.ok()?;
-    let kinds = to_json(view)["offers"][id.to_string()]["question"].take();
+    let kinds = serde_json::json!(view.offers)[id.to_string()]["question"].take();
     actions::check_kind(item["escalation"]["note"].as_str()?, kinds.as_array()?);
     Some(())
 }

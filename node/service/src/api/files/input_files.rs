@@ -9,9 +9,9 @@ use quorate_proto::shard::FileCheck;
 use quorate_proto::{Caller, CheckedInput, Code, FileId, FileInfo, GroupId, InputCheck, InputFile, Refusal};
 use quorate_statemachine::catalog::{bindings, read as catalog};
 use quorate_statemachine::shard::run::input_files::candidates;
-use quorate_views::Lenient;
+use quorate_views::Fields as _;
 
-use crate::api::envelope::{self, Envelope, retry};
+use crate::api::envelope::{self, Envelope, unexpected};
 use crate::api::{Api, FileInfos};
 
 /// The inputs of a version, for those who start it with texts and files.
@@ -66,10 +66,11 @@ impl Api {
         if candidates(&run.data.inputs).is_empty() {
             return Ok(InputFiles::new());
         }
-        let unexpected = || retry("unexpected answer of the shard");
-        let id = run.run.id.parse().map_err(|_| unexpected())?;
-        let first = self.last_changes(caller, id, Some(2)).await?.changes.pop().ok_or_else(unexpected)?;
-        let started = Change::read_lenient(&first).events.into_iter().next().map(|event| event.kind);
+        let id = run.run.id.parse().map_err(|_| unexpected("no id of a run"))?;
+        let first =
+            self.last_changes(caller, id, Some(2)).await?.changes.pop().ok_or_else(|| unexpected("no first change"))?;
+        let started =
+            Change::read_fields(&first).map_err(unexpected)?.events.into_iter().next().map(|event| event.kind);
         let files = if let Some(EventKind::Started(started)) = started { started.input_files.0 } else { Vec::new() };
         if files.is_empty() {
             return Ok(InputFiles::new());

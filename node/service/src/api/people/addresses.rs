@@ -2,13 +2,12 @@
 //!
 //! She does so herself, with the last use of her old address. So each rule of a reassignment applies, and the record names her.
 
-use quorate_model::admin::{StuckStep, WaitingItem};
+use quorate_model::admin::WaitingItem;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
 use quorate_proto::{Assigned, Caller, Code, FeatureLevels, GroupId, Reassign, Refusal, WorkFilter, WorkItemId};
 use quorate_statemachine::catalog::names::id_of;
 
-use crate::api::envelope::retry;
 use crate::api::{Api, random_bytes};
 
 const REASON: &str = "The same person has a new address.";
@@ -31,8 +30,6 @@ impl Api {
         loop {
             let page = self.waiting_items(&former, &filter, cursor.as_deref(), PAGE_ITEMS).await?;
             for step in page.items {
-                let step: StuckStep =
-                    serde_json::from_str(&step.to_string()).map_err(|_| retry("unexpected answer of the shard"))?;
                 let Some(item) = WaitingItem::of(step).and_then(|item| item.id.parse().ok()) else { continue };
                 // An item that she must not pass on stays, for an owner to reassign.
                 let refusal = self.move_item(&former, caller, item, new).await.err();

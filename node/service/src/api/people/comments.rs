@@ -6,10 +6,10 @@ use agentprocess::json::Object;
 use quorate_model::admin::FoundRun;
 use quorate_model::view;
 use quorate_proto::{Caller, FeatureLevels, InputCheck, InputFile, Query, QueryAnswer, Refusal, RunId};
-use quorate_views::Lenient;
+use quorate_views::Fields;
 
 use crate::api::Api;
-use crate::api::envelope::invalid;
+use crate::api::envelope::{invalid, unexpected};
 
 const TIME_LIMIT: Duration = Duration::from_secs(1);
 
@@ -45,7 +45,9 @@ impl Api {
         let has_file = |change: view::Change| {
             change.comment().and_then(|comment| comment.file.as_ref()).is_some_and(|found| found.id == file)
         };
-        if !changes.iter().map(view::Change::read_lenient).any(has_file) {
+        let changes =
+            changes.iter().map(view::Change::read_fields).collect::<Result<Vec<_>, _>>().map_err(unexpected)?;
+        if !changes.into_iter().any(has_file) {
             return Ok(None);
         }
         Ok(Some(self.own_signer(&reader.org, &self.signing_key().await?).url(file)))

@@ -10,7 +10,7 @@ use quorate_views::{Fields, View};
 
 use super::names::Names;
 use crate::api::Api;
-use crate::api::envelope::{self, Envelope, retry};
+use crate::api::envelope::{self, Envelope, unexpected};
 
 /// Maximum number of journal parts that are read. Each has at most 1,000 changes, or about 1 MiB.
 const PARTS_MAX: usize = 10;
@@ -44,7 +44,7 @@ impl Api {
             // Only operators see these, in the signed record.
             change.remove(Change::FROM);
             change.remove(Change::REQUEST_ID);
-            let change = Change::read_fields(change).map_err(|_| retry("unexpected answer of the shard"))?;
+            let change = Change::read_fields(change).map_err(unexpected)?;
             actors.extend(change.people().into_iter().map(str::to_owned));
             cited.extend(change.files().map(str::to_owned));
         }

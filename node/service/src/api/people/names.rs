@@ -5,12 +5,10 @@ use std::time::Duration;
 
 use agentprocess::Process;
 use agentprocess::json::{Object, Value};
-use quorate_model::admin::{HeldEvent, StopRequest};
 use quorate_model::sentence::subject_name;
 use quorate_model::view::{Run, RunContext, RunView, own_part};
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::pauses::PauseScope;
-use quorate_proto::question::Offer;
 use quorate_proto::titles::Titles;
 use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
 use quorate_raft::blocker::BlockReason;
@@ -23,7 +21,7 @@ use quorate_statemachine::shard::subject::subject;
 
 use crate::api::Api;
 use crate::api::calls::route::group_of;
-use crate::api::envelope::{self, Envelope, retry};
+use crate::api::envelope::{self, Envelope, retry, unexpected};
 
 /// Time limit for reading names. After it, ids are shown instead.
 const NAMES_LIMIT: Duration = Duration::from_secs(1);
@@ -138,12 +136,12 @@ impl Api {
 
     /// `view` is the answer of `get_run`.
     async fn run_context(&self, caller: &Caller, view: &str) -> Result<Value, Refusal> {
-        let view: RunView = serde_json::from_str(view).map_err(|_| retry("unexpected answer of the shard"))?;
+        let view: RunView = serde_json::from_str(view).map_err(|_| unexpected("no view of a run"))?;
         let (org, run) = (&caller.org, &view.run);
         let version = self.read(GroupId::Catalog, |state| catalog::version(state, org, &run.process, run.version));
         let version = version.await?.ok_or_else(|| retry("this node does not know the process of this run yet"))?;
-        let OpenRun { stop_request, held_events, more_held_events, item_rules, offers } =
-            self.open_run(caller, run).await?;
+        let id: RunId = run.id.parse().map_err(|_| unexpected("no id of a run"))?;
+        let open = if run.has_ended() { None } else { Some(self.find_run(caller, id).await?) };
         let names = Names::read(&*self.groups, org).await;
         let people = view.people().into_iter().filter_map(|who| Some((who.to_owned(), names.find(who)?))).collect();
         let case = subject(&version.process, &view.data.inputs).map(|(field, value)| subject_name(&field, &value));
@@ -151,11 +149,10 @@ impl Api {
         let titles = names.titles(&run.process);
         let mut own_part = own_part(&view, &titles, &caller.id);
         for item in &view.work_items {
-            let excluded = item_rules.get(&item.id).and_then(|rules| rules.exclusion(caller));
+            let excluded = open.as_ref().and_then(|open| open.item_rules.get(&item.id)?.exclusion(caller));
             own_part.extend(excluded.map(|reason| format!("You cannot decide the step {}. {reason}", item.step_id)));
         }
-        let reports =
-            self.reports(caller, run.id.parse().map_err(|_| retry("unexpected answer of the shard"))?).await?;
+        let reports = self.reports(caller, id).await?;
         let input_files = self.input_files(caller, &view).await?;
         let write_pauses = self.write_pauses(org, run).await?;
         let choices = choices(&version.process);
@@ -170,14 +167,14 @@ impl Api {
             own_part,
             case,
             requester,
-            stop_request,
+            stop_request: open.as_ref().and_then(|open| open.stop_request.clone()),
             write_pauses,
-            held_events,
-            more_held_events,
+            held_events: open.as_ref().map_or_default(|open| open.held_events.clone()),
+            more_held_events: open.as_ref().is_some_and(|open| open.more_held_events),
             reports,
             choices,
             input_files,
-            offers,
+            offers: open.map_or_default(|open| open.offers),
         };
         let text = serde_json::to_vec(&context).unwrap_or_default();
         agentprocess::json::parse(&text, 8).map_err(|_| retry("cannot write the context of the run"))
@@ -192,27 +189,6 @@ impl Api {
         let blocked = self.block_reason_of(org, &run.process).await?.map(BlockReason::sentence);
         Ok(scopes.iter().map(PauseScope::sentence).chain(blocked).collect())
     }
-
-    async fn open_run(&self, reader: &Caller, run: &Run) -> Result<OpenRun, Refusal> {
-        if run.has_ended() {
-            return Ok(OpenRun::default());
-        }
-        let unexpected = || retry("unexpected answer of the shard");
-        let id: RunId = run.id.parse().map_err(|_| unexpected())?;
-        let found = self.find_run(reader, id).await?;
-        serde_json::from_str(&found.to_string()).map_err(|_| unexpected())
-    }
-}
-
-/// The part of a run's context that only its shard knows.
-#[derive(Default, serde::Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct OpenRun {
-    item_rules: BTreeMap<String, quorate_model::admin::ItemRules>,
-    offers: BTreeMap<String, Offer>,
-    stop_request: Option<StopRequest>,
-    held_events: Vec<HeldEvent>,
-    more_held_events: bool,
 }
 
 /// Returns the declared fields of a process, under `inputs` or `steps.ID`.

@@ -11,7 +11,7 @@ use quorate_statemachine::shard::refuse::run_not_found;
 
 use crate::api::Api;
 use crate::api::calls::route::group_of;
-use crate::api::envelope::{self, Envelope, retry};
+use crate::api::envelope::{self, Envelope, retry, unexpected};
 
 /// Maximum size of an answer. All actions of a run fit into it, but large bound values may not.
 const BYTES_MAX: u64 = 8 << 20;
@@ -86,5 +86,5 @@ impl Api {
 }
 
 fn read(answer: &Object) -> Result<Actions, Refusal> {
-    view::actions::read(answer).map_err(|error| retry(&format!("unexpected answer of the shard: {error}")))
+    view::actions::of(answer).map_err(unexpected)
 }

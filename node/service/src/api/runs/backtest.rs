@@ -8,7 +8,6 @@ use quorate_model::admin::{CasePage, CaseQuery, RunQuery};
 use quorate_proto::views::{BacktestCase, CaseFile};
 use quorate_proto::{Caller, FeatureLevels, Query, QueryAnswer, Refusal, RunId};
 use quorate_views::claim::{ClaimAnswer, Extensions};
-use quorate_views::run::ListedRun;
 use quorate_views::{Lenient, View as _};
 use serde_json::value::RawValue;
 
@@ -26,8 +25,7 @@ impl Api {
         let search =
             RunQuery { process: Some(process.to_owned()), cursor: query.cursor.clone(), ..RunQuery::default() };
         let found = self.search_runs(reader, &search, RUNS_PER_PAGE).await?;
-        let runs: Vec<RunId> =
-            found.items.iter().filter_map(|run| run.get(ListedRun::ID)?.as_str()?.parse().ok()).collect();
+        let runs: Vec<RunId> = found.items.iter().filter_map(|run| run.id.parse().ok()).collect();
         let of_runs = stream::iter(runs).map(|run| self.cases_of_run(reader, run, &query.step));
         let of_runs: Vec<_> = of_runs.buffered(AT_ONCE).try_collect().await?;
         let runs: Vec<_> =

@@ -6,11 +6,11 @@ use quorate_proto::views::{Change, EventKind};
 use quorate_proto::{Caller, CallerKind, Command, Grant, Refusal, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::submission::blind;
-use quorate_views::Lenient;
+use quorate_views::Fields;
 
 use crate::api::Api;
 use crate::api::calls::route::group_of;
-use crate::api::envelope::storage_error;
+use crate::api::envelope::{storage_error, unexpected};
 
 impl Api {
     /// Protects blind samples in a view with run data. The protocol promises the verdict, so only a caller who has waived it gets none.
@@ -36,7 +36,7 @@ impl Api {
 
     /// Protects blind samples in changes that go into a signed record, which cannot leave anything out.
     pub(crate) async fn guard_record(&self, run: RunId, changes: &[Object]) -> Result<(), Refusal> {
-        let changes: Vec<_> = changes.iter().map(Change::read_lenient).collect();
+        let changes = changes.iter().map(Change::read_fields).collect::<Result<Vec<_>, _>>().map_err(unexpected)?;
         let kinds = || changes.iter().flat_map(Change::kinds);
         let has_ended = kinds().any(|kind| matches!(kind, EventKind::Ended { .. } | EventKind::Cancelled { .. }));
         if !has_ended && kinds().any(|kind| matches!(kind, EventKind::VerdictHidden)) {

@@ -1,7 +1,6 @@
 //! What operators do about deletion: erase a run, and see what retention deletes.
 
 use agentprocess::time::{Span, Timestamp};
-use quorate_model::admin::FoundRun;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::retention::{ExpiredRuns, Rules};
 use quorate_proto::shard::ShardCommand;
@@ -11,7 +10,7 @@ use quorate_statemachine::catalog::executed;
 use crate::api::Api;
 use crate::api::access::server_reader;
 use crate::api::calls::route::group_of;
-use crate::api::envelope::{retry, typed};
+use crate::api::envelope::retry;
 use crate::api::lists::query::QUERY_LIMIT;
 
 impl Api {
@@ -52,7 +51,7 @@ impl Api {
     /// Refuses a run that cannot be erased. Returns the name of its process.
     pub async fn check_erasure(&self, org: &str, run: RunId) -> Result<String, Refusal> {
         self.require_deletion_level().await?;
-        let found: FoundRun = typed(&self.find_run(&server_reader(org), run).await?)?;
+        let found = self.find_run(&server_reader(org), run).await?;
         let (issue, message) = if found.legal_hold {
             (
                 "held",

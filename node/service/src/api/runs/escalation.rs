@@ -1,6 +1,6 @@
 //! Operators give an agent step to people (LEASE-REPEATED), and read the escalated steps.
 
-use agentprocess::json::Object;
+use quorate_model::admin::StuckStep;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
 use quorate_proto::{
@@ -8,6 +8,7 @@ use quorate_proto::{
 };
 use quorate_statemachine::shard::data::hex;
 
+use super::search::read_items;
 use crate::api::Api;
 use crate::api::envelope::retry;
 use crate::api::lists::list::Position;
@@ -20,7 +21,7 @@ impl Api {
     pub async fn read_escalations(
         &self,
         reader: &Caller,
-        mut take: impl FnMut(&Object) -> Result<bool, Refusal>,
+        mut take: impl FnMut(StuckStep) -> Result<bool, Refusal>,
     ) -> Result<bool, Refusal> {
         let list = StuckList::Cause(StuckCause::Escalated);
         let query = |after| {
@@ -36,7 +37,7 @@ impl Api {
             if next.as_ref().is_some_and(Position::is_partial) {
                 return Err(retry("some shards do not answer"));
             }
-            for step in rows.iter().filter_map(|(_, row)| row.item.as_object()) {
+            for step in read_items(rows.iter().map(|(_, row)| &row.item))? {
                 if !take(step)? {
                     return Ok(false);
                 }

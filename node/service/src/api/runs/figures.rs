@@ -13,7 +13,7 @@ use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::{bindings, read as catalog};
 use quorate_statemachine::rights;
 
-use super::search::{FoundRuns, read_position};
+use super::search::{FoundRuns, read_items, read_position};
 use crate::api::Api;
 use crate::api::envelope::{invalid, retry};
 use crate::api::lists::list::Position;
@@ -94,7 +94,7 @@ impl Api {
         };
         let (rows, next) = self.read_runs(page, from, page_of(RUNS_PER_PAGE)).await?;
         let next = next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)));
-        Ok((FoundRuns { items: rows.into_iter().map(|(_, row)| row.item).collect(), next }, selection))
+        Ok((FoundRuns { items: read_items(rows.iter().map(|(_, row)| &row.item))?, next }, selection))
     }
 
     /// Returns the time zone of the days in the figures. `None` means UTC.

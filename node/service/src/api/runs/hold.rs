@@ -6,9 +6,10 @@ use quorate_proto::shard::Action;
 use quorate_proto::views::{Change, EventKind};
 use quorate_proto::{Caller, Refusal, RunId};
 use quorate_statemachine::shard::data::hex;
-use quorate_views::Lenient;
+use quorate_views::Fields;
 
 use crate::api::Api;
+use crate::api::envelope::unexpected;
 
 impl Api {
     /// Sets or releases the legal hold of a run. A repeated change takes effect once.
@@ -26,10 +27,11 @@ impl Api {
 }
 
 /// A hold would warn the subject of an inquiry, so only operators and auditors see it. The change stays, so that no revision is missing.
-pub(super) fn hide_hold(change: &mut Object) {
+pub(super) fn hide_hold(change: &mut Object) -> Result<(), Refusal> {
     let is_hold = |kind: &EventKind| matches!(kind, EventKind::HoldSet { .. } | EventKind::HoldReleased { .. });
-    if Change::read_lenient(change).kinds().any(is_hold) {
+    if Change::read_fields(change).map_err(unexpected)?.kinds().any(is_hold) {
         change.set(Change::EVENTS, Vec::<Value>::new()).set(Change::BY, quorate_statemachine::shard::change::SERVER);
         change.remove(Change::REQUEST_ID);
     }
+    Ok(())
 }

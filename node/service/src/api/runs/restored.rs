@@ -8,7 +8,7 @@ use quorate_proto::{Caller, Query, QueryAnswer, Refusal, RestoredFilter, RunId, 
 use super::search::read_position;
 use crate::api::Api;
 use crate::api::calls::route::group_of;
-use crate::api::envelope::retry;
+use crate::api::envelope::{retry, unexpected};
 use crate::api::lists::list::Position;
 use crate::api::lists::page::page_of;
 
@@ -44,5 +44,5 @@ impl Api {
 
 fn read(rows: &[(WorkKey, WorkListItem)]) -> Result<Vec<RestoredRun>, Refusal> {
     let runs = rows.iter().map(|(_, row)| RestoredRun::read(&row.item));
-    runs.collect::<Result<_, _>>().map_err(|error| retry(&format!("unexpected answer of the shard: {error}")))
+    runs.collect::<Result<_, _>>().map_err(unexpected)
 }

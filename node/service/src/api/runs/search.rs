@@ -1,13 +1,14 @@
 //! Queries for operators and the pages: search, stuck steps, and the last changes of a run.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 
-use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::future::try_join_all;
-use quorate_model::admin::RunQuery;
+use quorate_model::admin::{self, FoundRun, RunQuery, StuckStep};
+use quorate_model::view;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{
     Caller, Command, FeatureLevels, GroupId, JournalPart, PageSize, Query, QueryAnswer, Refusal, RunId, StuckCause,
@@ -17,11 +18,12 @@ use quorate_statemachine::rights;
 use quorate_statemachine::rights::reads_everything;
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::reindex;
+use serde::de::DeserializeOwned;
 
 use super::hold::hide_hold;
 use crate::api::Api;
 use crate::api::calls::route::group_of;
-use crate::api::envelope::{invalid, retry, storage_error};
+use crate::api::envelope::{invalid, retry, storage_error, unexpected};
 use crate::api::lists::list::Position;
 use crate::api::lists::page::{PAGE_BYTES_MAX, page_of};
 use crate::api::lists::query::QUERY_LIMIT;
@@ -42,24 +44,10 @@ const CHANGES_MAX: u64 = 1000;
 
 /// A page of runs, or of their work items.
 #[derive(Debug)]
-pub struct FoundRuns {
-    /// Each run as `list_runs` shows it, but only with small inputs, and with its open steps. Or each item as a stuck step.
-    pub items: Vec<Object>,
+pub struct FoundRuns<T = FoundRun> {
+    pub items: Vec<T>,
     /// Continues the search after this page.
     pub next: Option<String>,
-}
-
-/// Steps that do not go on for the same reason.
-#[derive(Debug)]
-pub struct StuckSteps {
-    /// `stop_requested`, `no_members`, `no_approver`, `blocked`, `overdue`, `undecided`, `escalated`, `failing`, `given_back`,
-    /// `unawaited_event`, `unsettled_call` or `unclaimed`.
-    pub cause: &'static str,
-    /// The group without members.
-    pub group: Option<String>,
-    /// The stuck steps, with the oldest problem first.
-    pub items: Vec<Value>,
-    pub has_more: bool,
 }
 
 /// The answers have only the runs that `reader` may read.
@@ -95,7 +83,7 @@ impl Api {
         let from = cursor.map_or_else(|| Ok(Position::default()), read_position)?;
         let (rows, next) = self.read_runs(query, from, page_of(limit)).await?;
         let next = next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)));
-        Ok(FoundRuns { items: rows.into_iter().map(|(_, row)| row.item).collect(), next })
+        Ok(FoundRuns { items: read_items(rows.iter().map(|(_, row)| &row.item))?, next })
     }
 
     /// Finds open work items, the oldest first. `cursor` is `next` of the previous page.
@@ -105,7 +93,7 @@ impl Api {
         filter: &WorkFilter,
         cursor: Option<&str>,
         limit: usize,
-    ) -> Result<FoundRuns, Refusal> {
+    ) -> Result<FoundRuns<StuckStep>, Refusal> {
         self.check_repair_level()?;
         let query = |after| {
             self.for_reader(
@@ -117,12 +105,11 @@ impl Api {
         let size = PageSize { items: limit, bytes: PAGE_BYTES_MAX };
         let (rows, next) = self.list::<WorkListItem>(query, &from, size).await?;
         let next = next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)));
-        let items = rows.into_iter().filter_map(|(_, row)| row.item.as_object().cloned());
-        Ok(FoundRuns { items: items.collect(), next })
+        Ok(FoundRuns { items: read_items(rows.iter().map(|(_, row)| &row.item))?, next })
     }
 
     /// One run as the search shows it.
-    pub async fn find_run(&self, reader: &Caller, run: RunId) -> Result<Object, Refusal> {
+    pub async fn find_run(&self, reader: &Caller, run: RunId) -> Result<FoundRun, Refusal> {
         if !self.shard_exists(run.0.shard).await? {
             return Err(run_not_found());
         }
@@ -130,7 +117,8 @@ impl Api {
         let QueryAnswer::Runs(mut page) = self.query(group_of(run), query).await? else {
             return Err(retry("unexpected answer of the shard"));
         };
-        page.rows.pop().map(|(_, row)| row.item).ok_or_else(run_not_found)
+        let (_, row) = page.rows.pop().ok_or_else(run_not_found)?;
+        view::read(&row.item).map_err(unexpected)
     }
 
     /// The last changes of a run, or the last ones before a revision.
@@ -154,7 +142,7 @@ impl Api {
         };
         let mut part = part.ok_or_else(run_not_found)?;
         if !reads_everything(reader) {
-            part.changes.iter_mut().for_each(hide_hold);
+            part.changes.iter_mut().try_for_each(hide_hold)?;
         }
         Ok(part)
     }
@@ -165,7 +153,7 @@ impl Api {
     }
 
     /// Steps that do not go on without help, by cause. Causes without steps are left out. An owner gets those of their processes.
-    pub async fn stuck_steps(&self, reader: &Caller) -> Result<Vec<StuckSteps>, Refusal> {
+    pub async fn stuck_steps(&self, reader: &Caller) -> Result<Vec<admin::StuckCause>, Refusal> {
         let ago = |ms| Timestamp(self.clock.now().0.saturating_sub(ms));
         let (groups, is_new_level) =
             (self.groups_without_members(&reader.org).await?, self.check_repair_level().is_ok());
@@ -209,10 +197,10 @@ impl Api {
                 next = after;
             }
             let group = if let StuckList::Group(group) = &list { Some(group.clone()) } else { None };
-            let items = rows.into_iter().map(|(_, row)| row.item).collect();
-            Ok::<_, Refusal>(StuckSteps { cause, group, items, has_more: next.is_some() })
+            let steps = read_items(rows.iter().map(|(_, row)| &row.item))?;
+            Ok::<_, Refusal>(admin::StuckCause { cause: cause.to_owned(), group, steps, has_more: next.is_some() })
         }));
-        Ok(found.await?.into_iter().filter(|steps| !steps.items.is_empty() || steps.has_more).collect())
+        Ok(found.await?.into_iter().filter(|cause| !cause.steps.is_empty() || cause.has_more).collect())
     }
 
     /// Groups that have work, but no known members.
@@ -232,7 +220,12 @@ impl Api {
     }
 }
 
-pub(crate) fn read_position<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, Refusal> {
+/// Shards send the items of their lists as JSON, which is the same in all releases.
+pub(super) fn read_items<T: DeserializeOwned>(items: impl Iterator<Item = impl Display>) -> Result<Vec<T>, Refusal> {
+    items.map(|item| view::read(&item).map_err(unexpected)).collect()
+}
+
+pub(crate) fn read_position<T: DeserializeOwned>(text: &str) -> Result<T, Refusal> {
     let position = URL_SAFE_NO_PAD.decode(text).ok().and_then(|bytes| codec::decode(&bytes).ok());
     position.ok_or_else(|| invalid(vec!["cursor: must be next of the previous page".to_owned()]))
 }

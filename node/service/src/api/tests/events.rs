@@ -1,9 +1,8 @@
 //! Held events, and runs that are stuck because no step awaits one.
 
-use quorate_model::admin::{FoundRun, StuckStep};
+use quorate_model::admin::FoundRun;
 
 use super::server::{TestServer, caller, text, wait};
-use crate::operations::typed;
 
 const ORDER: &str = "---\nname: order\ndescription: d\nsteps:\n  - { id: goods, wait_for: delivered }\n  \
     - { id: payment, wait_for: payment_received, timeout: 1h, on_timeout: rest }\n  - { id: rest, wait: 1d }\n  \
@@ -39,13 +38,12 @@ impl Order {
 
     fn stuck(&self) -> Vec<String> {
         let causes = wait(self.server.api.stuck_steps(&caller("olga"))).unwrap();
-        let items = causes.iter().filter(|found| found.cause == "unawaited_event").flat_map(|found| &found.items);
-        let steps = items.map(|item| typed::<StuckStep>(item.as_object().unwrap()).unwrap());
+        let steps = causes.into_iter().filter(|found| found.cause == "unawaited_event").flat_map(|found| found.steps);
         steps.map(|step| format!("{}: {}", step.step_id, step.event.unwrap().outlook())).collect()
     }
 
     fn found(&self) -> FoundRun {
-        typed(&wait(self.server.api.find_run(&caller("olga"), self.run.parse().unwrap())).unwrap()).unwrap()
+        wait(self.server.api.find_run(&caller("olga"), self.run.parse().unwrap())).unwrap()
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use agentprocess::json::{Number, Value};
+use agentprocess::json::Number;
 use agentprocess::time::Span;
 use futures_util::future::{BoxFuture, ready};
 use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
@@ -99,7 +99,7 @@ pub(super) fn runs_of(server: &TestServer, figure: &str) -> Vec<String> {
     let mut runs = Vec::new();
     loop {
         let (page, _) = wait(server.api.figure_runs(&caller("olga"), "p", &query)).unwrap();
-        runs.extend(page.items.into_iter().map(|run| text(&Value::Object(run), "id")));
+        runs.extend(page.items.into_iter().map(|run| run.id));
         query.cursor = page.next;
         if query.cursor.is_none() {
             return runs;

@@ -87,7 +87,7 @@ fn run_jobs<G: TestGroups>(server: &TestServer<G>) -> usize {
         wait(server.groups.propose(shard, Command::Shard(ShardCommand::ReviewApprovals(reviews)))).unwrap().unwrap();
     }
     let stuck = wait(server.api.stuck_steps(&caller("olga"))).unwrap();
-    stuck.iter().filter(|steps| steps.cause == "no_approver").map(|steps| steps.items.len()).sum()
+    stuck.iter().filter(|steps| steps.cause == "no_approver").map(|steps| steps.steps.len()).sum()
 }
 
 fn receivers(server: &TestServer, kind: &str) -> Vec<String> {

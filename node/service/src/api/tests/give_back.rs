@@ -151,7 +151,7 @@ fn claims_say_how_often_and_since_when_the_step_was_paused() {
     let expected = r#"{"count":3,"since":"2026-10-06T10:00:00.000Z","seconds":180,"pausedSeconds":60}"#;
     assert_eq!(counts(&give_back(&server, &runs[0], 4, "")), expected);
     let stuck = wait(server.api.stuck_steps(&caller("olga"))).unwrap();
-    assert_eq!((stuck[0].cause, at(&stuck[0].items[0], "givenBack").and_then(Value::as_u64)), ("given_back", Some(3)));
+    assert_eq!((&*stuck[0].cause, stuck[0].steps[0].given_back), ("given_back", 3));
     let claimed = take(&server, &runs[0], "a", "last");
     assert_eq!(counts(&claimed), expected, "a stop counts for nothing");
     call(&server, "a1", "escalate", &text(&claimed, "token"), r#","note":"Down.","requestId":"e""#);

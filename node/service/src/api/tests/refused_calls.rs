@@ -36,7 +36,7 @@ fn told(server: &TestServer, run: &str) -> Vec<Vec<String>> {
 fn found(server: &TestServer, who: &str) -> usize {
     let query = RunQuery { refused_call: true, ..RunQuery::default() };
     let runs = wait(server.api.search_runs(&caller(who), &query, 10)).unwrap().items;
-    assert!(runs.iter().all(|run| run.get("refusedCall") == Some(&true.into())), "{runs:?}");
+    assert!(runs.iter().all(|run| run.refused_call), "{runs:?}");
     assert_eq!(wait(server.api.count_found_runs(&caller(who), &query)).unwrap().runs, runs.len());
     runs.len()
 }

@@ -296,7 +296,7 @@ fn a_run_keeps_its_day_when_the_time_zone_changes() {
             ..FigureRunsQuery::default()
         };
         let (found, _) = wait(server.api.figure_runs(&caller("olga"), "p", &query)).unwrap();
-        assert_eq!(found.items.into_iter().map(|it| text(&it.into(), "id")).collect::<Vec<_>>(), [run]);
+        assert_eq!(found.items.into_iter().map(|it| it.id).collect::<Vec<_>>(), [run]);
     }
     let at = |text: &str| Timestamp::parse(text).unwrap();
     let berlin = Organization { time_zone: Some("Europe/Berlin".to_owned()), ..Organization::default() }

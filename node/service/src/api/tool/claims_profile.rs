@@ -13,7 +13,7 @@ use quorate_views::View;
 
 use crate::api::calls::call::Call;
 use crate::api::calls::route::group_of;
-use crate::api::envelope::{ToolError, ToolResult, invalid, retry, storage_error};
+use crate::api::envelope::{ToolError, ToolResult, invalid, retry, storage_error, unexpected};
 use crate::api::signing::token::is_holder;
 use crate::api::{Api, Tool};
 use crate::organization::Prices;
@@ -99,8 +99,7 @@ impl Api {
         let run = read::get_run(&state, &self.definitions, org, token.run, state.at).map_err(|e| storage_error(&e))?;
         let at = state.at;
         drop(state);
-        let run: RunView = view::read(&run.ok_or_else(refuse::stale_token)?)
-            .map_err(|error| retry(&format!("unexpected view of the run: {error}")))?;
+        let run = RunView::read(&run.ok_or_else(refuse::stale_token)?).map_err(unexpected)?;
         let mut cited = Vec::new();
         for step in &run.data.steps {
             let records = step.record.iter().map(|record| (true, record));

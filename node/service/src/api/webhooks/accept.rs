@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use agentprocess::json::{self, Object, Value};
 use futures_util::future::BoxFuture;
-use quorate_model::admin::FoundRun;
 use quorate_model::inbound::{self, Content, Delivery, Inputs, Intent, Request};
 use quorate_proto::bindings::InboundAction;
 use quorate_proto::inbound::InboundMode;
@@ -24,7 +23,6 @@ use super::{Accepted, VerifiedRequest};
 use crate::api::calls::arguments::Arguments;
 use crate::api::calls::call::Call;
 use crate::api::envelope::retry;
-use crate::api::envelope::typed;
 use crate::api::lists::query::QUERY_LIMIT;
 use crate::api::{Api, ToolId, tools};
 
@@ -128,7 +126,7 @@ impl Api {
             return Ok(chosen.unwrap_or(false));
         }
         let run = self.find_run(&delivery.caller, content.target.parse().map_err(|_| run_not_found())?).await?;
-        let is_test = typed::<FoundRun>(&run)?.mode == "test";
+        let is_test = run.mode == "test";
         if chosen.is_none_or(|chosen| chosen == is_test) { Ok(is_test) } else { Err(run_not_found()) }
     }
 
@@ -147,7 +145,7 @@ impl Api {
                     arguments.set("mode", "test");
                 }
                 let view = self.call_as_trigger(caller, ToolId::StartRun, arguments, request, None).await?;
-                let run = RunAnswer::from_json_lenient(&view).ok().and_then(|view| view.run.id.parse().ok());
+                let run = RunAnswer::from_json(&view).ok().and_then(|view| view.run.id.parse().ok());
                 return run.map(Accepted::Run).ok_or_else(|| retry("the answer names no run"));
             }
             InboundAction::EventByKey { name, .. } => {

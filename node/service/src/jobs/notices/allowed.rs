@@ -32,7 +32,7 @@ pub(super) fn add_to(
         return Ok(item);
     };
     let unreadable = |error| Fatal(format!("run {}: cannot read the actions for a notification: {error}", id.run));
-    let actions = view::actions::read(&stored).map_err(unreadable)?;
+    let actions = view::actions::of(&stored).map_err(unreadable)?;
     let allowed = Allowed::of(&actions, format);
     if allowed.is_empty() {
         return Ok(item);

@@ -138,7 +138,7 @@ fn item(
     let Some(mut view) = read::get_run(state, definitions, org, *run, state.at)? else { return Ok(None) };
     Secrets::of_run(state, *run)?.hide_in(u64::MAX, &mut view);
     blind::hide_in_view(&blind::of_run(state, definitions, *run)?, &mut view);
-    let view: RunView = view::read(&view).map_err(|error| unreadable(notice, &error))?;
+    let view = RunView::read(&view).map_err(|error| unreadable(notice, &error))?;
     let is_failing = notice.kind == repeated_leases::KIND;
     let needs_help = |step: &view::Step| {
         if is_failing { matches!(step.state.as_deref(), Some("ready" | "claimed")) } else { step.is_overdue() }

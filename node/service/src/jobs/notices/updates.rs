@@ -4,7 +4,6 @@
 use askama::Template;
 use quorate_env::delivery::{Item, Letter};
 use quorate_model::admin::{FoundRun, RunCalls};
-use quorate_model::sentence::subject_name;
 use quorate_model::view;
 use quorate_model::view::instruction::quoted;
 use quorate_model::view::shown::one_line as cut;
@@ -126,8 +125,7 @@ fn item(
     let run: FoundRun = view::read(&row.item).map_err(unreadable)?;
     let details = NoticeDetails::of(&notice.details);
     let mut note = details.reason.map(|reason| format!("{}: {reason}", details.by.unwrap_or_default()));
-    let name =
-        run.subject.as_ref().map_or_else(|| titles.process(&run.process), |it| subject_name(&it.field, &it.value));
+    let name = run.name(&titles);
     let mut url = format!("{public_url}/runs/{}", run.id);
     let ask = match notice.kind.as_str() {
         "work_reassigned" => {

@@ -3,7 +3,6 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use agentprocess::json::Value;
-use quorate_model::admin::FoundRun;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::question::{Answer, Offer};
 use quorate_proto::shard::{Action, Decide, Decision};
@@ -12,7 +11,6 @@ use quorate_proto::{Assigned, Caller, Reassign, Reply};
 
 use crate::api::tests::server::{TestGroups, at, text, wait};
 use crate::api::tests::tool_calls::Refund;
-use crate::operations::typed;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Way {
@@ -129,7 +127,7 @@ impl<G: TestGroups> Refund<'_, G> {
 
     /// For the open work item. Empty without one.
     pub(super) fn offer(&self, who: &Caller) -> Offer {
-        let found: FoundRun = typed(&wait(self.server.api.find_run(who, self.run.parse().unwrap())).unwrap()).unwrap();
+        let found = wait(self.server.api.find_run(who, self.run.parse().unwrap())).unwrap();
         found.offers.into_values().next().unwrap_or_default()
     }
 }
