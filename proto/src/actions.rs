@@ -10,11 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::checks::{Check, Checks};
 use crate::currency;
-use crate::feature_level::FeatureLevels;
 use crate::id::RunId;
 use crate::limits::{Limit, period_text};
 use crate::money::AmountRule;
-use crate::reading::Reading;
+use crate::reading::{Reading, ReadingRules};
 use crate::showing::{NameSource, ValueKind};
 use crate::tiers::Tier;
 
@@ -112,9 +111,9 @@ impl ActionRule {
             || self.amounts().any(|amount| amount.currency == pointer)
     }
 
-    /// How a shard at this feature level reads the values at a pointer.
-    pub fn reading(&self, pointer: &str, level: u32) -> Reading {
-        if level < FeatureLevels::MONEY {
+    /// How the rule reads the values at a pointer.
+    pub fn reading(&self, pointer: &str, rules: ReadingRules) -> Reading {
+        if rules == ReadingRules::Literal {
             return Reading::default();
         }
         Reading { amount: self.amount_at(pointer), ignores_case: self.ignores_case(pointer), doubts_texts: true }
@@ -180,12 +179,12 @@ impl ActionRule {
     pub fn only_reads<E>(
         &self,
         arguments: &Value,
-        level: u32,
+        rules: ReadingRules,
         value_at: impl Fn(&str) -> Result<Option<Value>, E>,
     ) -> Result<bool, E> {
         for check in &self.reads_if.0 {
             let operand = check.path().map_or_else(|| Ok(Some(check.operand.clone())), &value_at)?;
-            let findings = self.reading(&check.pointer, level).judge_each(check, operand.as_ref(), &[arguments]);
+            let findings = self.reading(&check.pointer, rules).judge_each(check, operand.as_ref(), &[arguments]);
             if findings.iter().any(|finding| finding.holds != Some(true)) {
                 return Ok(false);
             }

@@ -25,16 +25,6 @@ pub struct Bindings {
     pub inbound: BTreeMap<String, InboundWebhook>,
 }
 
-impl Bindings {
-    /// Whether nodes below feature level 4 could not read them, or would misread them.
-    pub fn needs_controls(&self) -> bool {
-        self.rules.controls != Controls::default()
-            || self.rules.key_inputs().count() > 1
-            || self.inbound.values().any(InboundWebhook::is_extended)
-            || self.schedules.values().any(|schedule| schedule.time_inputs().next().is_some())
-    }
-}
-
 /// The part of the bindings that shards apply.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "StoredRules", into = "StoredRules")]

@@ -44,6 +44,12 @@ pub enum CounterQuery {
     Used(Vec<CounterId>),
 }
 
+impl CounterQuery {
+    pub(crate) fn is_heavy(&self) -> bool {
+        matches!(self, Self::Recount(_) | Self::Probes { .. } | Self::Used(_))
+    }
+}
+
 /// The answer to the [`CounterQuery`] of the same name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CounterAnswer {

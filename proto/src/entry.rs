@@ -29,7 +29,7 @@ impl Entry {
     /// An error names the release that can read the entry, if this one is too old.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         codec::decode(bytes).map_err(|error| match codec::decode_first(bytes) {
-            Ok(level) => FeatureLevels::SUPPORTED.check(level, "this node").err().map_or(error, DecodeError),
+            Ok(level) => FeatureLevels::SERVED.check_data(level, "this node").err().map_or(error, DecodeError),
             Err(_) => error,
         })
     }

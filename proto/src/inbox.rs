@@ -17,6 +17,15 @@ pub struct InboxQuery {
     pub limit: usize,
 }
 
+impl InboxQuery {
+    /// Maximum number of inbox items for a read that is cheap enough to run on every page.
+    const SHORT_MAX: usize = 10;
+
+    pub(crate) fn is_long(&self) -> bool {
+        self.limit > Self::SHORT_MAX || !self.search.is_empty()
+    }
+}
+
 /// The answer to an [`InboxQuery`], from one shard or merged from several.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inbox {

@@ -3,6 +3,7 @@
 pub mod actions;
 pub mod agent_keys;
 pub mod amount;
+pub mod ask;
 pub mod assignment;
 pub mod bindings;
 pub mod calendar;

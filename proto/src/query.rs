@@ -1,4 +1,4 @@
-//! Queries that a node sends to the leader of a shard, and their answers.
+//! The answers to [queries](crate::ask), and the types of their fields.
 
 use std::collections::BTreeSet;
 
@@ -8,6 +8,7 @@ use quorate_views::run::ListedRun;
 use serde::{Deserialize, Serialize};
 
 use crate::actions::ActionsOf;
+pub use crate::ask::Query;
 use crate::assignment::WorkFilter;
 use crate::bindings::{Access, Principal};
 use crate::call_list::{CallFilter, CallKey};
@@ -23,118 +24,7 @@ use crate::usage::Usage;
 use crate::webhooks::{DeliveryCounts, ShardWebhooks};
 pub use crate::work_key::WorkKey;
 
-/// A read of one shard. `quorate_statemachine::query` answers it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Query {
-    /// `get_work`: the caller's oldest work after `after`.
-    Work { caller: Caller, process: Option<String>, after: Option<WorkKey>, size: PageSize },
-    /// `list_runs`: the newest runs after `after`.
-    Runs { org: String, filter: RunFilter, after: Option<RunsKey>, limit: usize },
-    /// The inputs of runs that [`Query::Runs`] listed without them.
-    Inputs { runs: Vec<RunId> },
-    /// Checks whether cited files exist and still match their hash (FILE-VERIFY). Reads no file if all together have
-    /// more than `bytes_max` bytes.
-    Files { org: String, files: Vec<FileId>, bytes_max: u64 },
-    /// A part of a file's content, starting at a chunk.
-    File { org: String, file: FileId, chunk: u32 },
-    /// Whether a call uses this request id, in this shard or in another one that this home shard reserved it for.
-    RequestUsed { org: String, request: String },
-    /// The number of an installed version's role map.
-    RoleMap { org: String, process: String, version: u32 },
-    /// The shard's clock.
-    Clock,
-    /// What an organization uses of the shard.
-    Usage { org: String },
-    /// The changes of a run, starting at a revision, for its record.
-    Journal { org: String, run: RunId, revision: u64 },
-    /// The entries of the audit log after `after`, oldest first.
-    Audit { org: String, after: AuditKey, limit: usize },
-    /// Which of these files do runs of this shard cite?
-    FilesInUse { files: Vec<FileId> },
-    /// A person's most urgent work items.
-    Inbox(InboxQuery),
-    /// The newest runs after `after` that match a search.
-    Search { org: String, search: RunSearch, after: Option<RunsKey>, limit: usize },
-    /// One run, as [`Query::Search`] shows it.
-    Run { org: String, run: RunId },
-    /// The steps of a list after `after`, the oldest problem first.
-    Stuck { org: String, list: StuckList, after: Option<WorkKey>, limit: usize },
-    /// The groups of people with open work.
-    GroupsWithWork { org: String },
-    /// The last changes of a run, or the last ones before a revision.
-    LastChanges { org: String, run: RunId, before: Option<u64>, limit: u64 },
-    /// The entries of the audit log before `before`, newest first. [`QueryAnswer::Audit`] answers it.
-    AuditBefore { org: String, before: AuditKey, limit: usize },
-    /// How a work item was closed.
-    ClosedItem { org: String, item: WorkItemId },
-    /// Names and sizes of files.
-    FileInfo { org: String, files: Vec<FileId> },
-    /// Counts the runs that these rules delete at a time. Since feature level 2.
-    ExpiredRuns { rules: Rules, at: Timestamp },
-    /// Who started these runs. Since feature level 2.
-    Starters { org: String, runs: Vec<RunId> },
-    /// Like `RequestUsed`, with the same answer, but an id also counts as used if its home is another shard. Since feature level 2.
-    RequestUsedOrMoved { org: String, request: String },
-    /// The counters behind the figures of a process. Since feature level 2.
-    Figures(FigureScope),
-    /// The newest runs after `after` that add to a counter in one of these inclusive ranges. [`QueryAnswer::Runs`] answers it. Since
-    /// feature level 2.
-    FigureRuns { scope: FigureScope, counters: Vec<(Counter, Counter)>, after: Option<RunsKey>, limit: usize },
-    /// [`Query::Search`] for the runs of one version. Since feature level 2.
-    SearchVersion { org: String, search: RunSearch, version: u32, after: Option<RunsKey>, limit: usize },
-    /// What agents have reported about the present results and escalations of a run. Since feature level 3.
-    Reports { org: String, run: RunId },
-    /// What lists show of these runs. Since feature level 3.
-    Cases { org: String, runs: Vec<RunId> },
-    /// How many runs match a search. Since feature level 3.
-    RunCount { org: String, search: RunSearch, version: Option<u32> },
-    /// [`Query::Figures`] for the versions from `oldest` to that of the scope, with their open work. Since feature level 3.
-    ProcessFigures { scope: FigureScope, oldest: u32 },
-    /// [`Query::FigureRuns`] for the versions of the filter. Since feature level 3.
-    ProcessFigureRuns { scope: FigureScope, filter: FigureFilter, after: Option<RunsKey>, limit: usize },
-    /// What the shard knows about the business key with this request id. Since feature level 3.
-    KeyHolder { org: String, id: String },
-    /// The waiting messages and the latest deliveries of the webhooks of a process. Since feature level 3.
-    Webhooks { org: String, process: String },
-    /// Whether a write has taken effect in this shard with this request id. [`QueryAnswer::RequestUsed`] answers it. Since feature
-    /// level 3.
-    RequestRecorded { org: String, request: String },
-    /// A query whose answer has only the runs that `reader` may read (ACCESS). Since feature level 3.
-    ForReader { reader: Box<Caller>, query: Box<Query> },
-    /// Whether `reader` has uploaded these files, or reads a run that cites them. Since feature level 3.
-    FileRights { reader: Caller, files: Vec<FileId> },
-    /// Who may read a run. Since feature level 3.
-    RunAccess { org: String, run: RunId },
-    /// The counters of the inbound webhooks of a process. Since feature level 4.
-    DeliveryCounts { org: String, process: String },
-    /// The runs with an open question to this person, or about a work item of theirs. [`QueryAnswer::Runs`] answers it. Since feature
-    /// level 4.
-    Questions(Box<Caller>),
-    /// The results that agents have submitted for a step, as cases of a backtest. Since feature level 4.
-    StepCases { org: String, run: RunId, step: String },
-    /// The oldest step that an agent could take. Since feature level 4.
-    OldestStep { caller: Box<Caller>, filter: StepFilter },
-    /// The writing calls of a run for people, or only that with this step id and number. Since feature level 5.
-    ToolCalls { org: String, run: RunId, only: Option<(String, u32)> },
-    /// The actions of runs, or what their work items allow. An answer that would take more than `bytes_max` has only their number.
-    /// Since feature level 5.
-    Actions { org: String, of: Vec<ActionsOf>, bytes_max: u64 },
-    /// [`Query::Search`] for the runs in which a call or a proposal was refused. Since feature level 5.
-    SearchRefused { org: String, search: RunSearch, version: Option<u32>, after: Option<RunsKey>, limit: usize },
-    /// [`Query::RunCount`] for those runs, with the same answer. Since feature level 5.
-    CountRefused { org: String, search: RunSearch, version: Option<u32> },
-    /// A query about the counters of limits. Since feature level 5.
-    Counters(Box<crate::counters::CounterQuery>),
-    /// A page of the writing calls of all runs, newest first. Since feature level 5.
-    Calls { org: String, filter: CallFilter, after: Option<CallKey>, limit: usize },
-    /// The runs that wait for an owner after a restore. [`QueryAnswer::Work`] answers it. Since feature level 5.
-    RestoredRuns { org: String, filter: RestoredFilter, after: Option<WorkKey>, limit: usize },
-    /// Asks which of these runs have a current result that has not passed its advisory check. Since feature level 5.
-    FailedChecks { org: String, runs: Vec<RunId> },
-}
-
-/// The answer to the [`Query`] variant of the same name. `Search` and `Run` are answered with `Runs`, `Stuck` with `Work`,
-/// and `LastChanges` with `Journal`.
+/// The answer to a [`Query`], whose table names the variant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QueryAnswer {
     Work(Page<WorkKey, WorkListItem>),
@@ -160,9 +50,9 @@ pub enum QueryAnswer {
     FileInfo(Vec<(FileId, FileInfo)>),
     /// The expired runs of each process that has any.
     ExpiredRuns(Vec<ExpiredRuns>),
-    /// Identity ids, only for the runs of this shard.
-    Starters(Vec<(RunId, String)>),
-    Figures(FigureCounts),
+    /// These two keep the positions of the later variants.
+    Unused17,
+    Unused18,
     /// The progress reports of agents, by step id.
     Reports(Object),
     /// The cases of those runs that are in this shard.

@@ -30,7 +30,15 @@ impl Finding {
     }
 }
 
-/// How a rule reads the values at one pointer. The default is the reading below feature level 6.
+/// Whether a rule reads arguments with what it declares about them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReadingRules {
+    Declared,
+    /// Each value is compared as it is. Only entries and records of releases up to 0.4.0 are read in this way.
+    Literal,
+}
+
+/// How a rule reads the values at one pointer. The default is the [literal](ReadingRules::Literal) reading.
 #[derive(Default)]
 pub struct Reading {
     pub amount: Option<AmountRule>,

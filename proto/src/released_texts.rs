@@ -12,7 +12,7 @@
 //! ```
 //!
 //! The words around such a text can change. A new reason gets a variant or a field, and no text here. The notes of questions from
-//! earlier releases are frozen in `statemachine/src/shard/questions/released`, and the texts that the worker reads in
+//! earlier releases are frozen in `statemachine/src/replay/questions`, and the texts that the worker reads in
 //! [`quorate_views::texts`].
 
 use agentprocess::FieldType;
@@ -29,8 +29,6 @@ pub enum NodeProblem {
     NoLeader,
     /// The node runs with settings or TLS files that are no longer those on its disk.
     CannotRestart,
-    /// Another cluster has taken over the stores. Below feature level 6, only this text says so.
-    Replaced,
 }
 
 impl NodeProblem {
@@ -38,7 +36,6 @@ impl NodeProblem {
         match self {
             Self::NoLeader => problem.ends_with(NO_LEADER),
             Self::CannotRestart => problem.contains(CANNOT_RESTART),
-            Self::Replaced => problem.ends_with(REPLACED),
         }
     }
 }

@@ -52,11 +52,6 @@ impl ToolRules {
         self.actions().find(|bound| bound.tool == tool && bound.action.proposed_in.contains(step))
     }
 
-    /// Whether nodes below feature level 6 could not read them.
-    pub fn needs_questions(&self) -> bool {
-        self.actions().any(|bound| AddedToAction::of(bound.action).is_some())
-    }
-
     /// The approvals that the approver of this one may not give, since they are tiers of one rule.
     pub fn other_tiers(&self, approval: &str) -> BTreeSet<&str> {
         let rules = self.actions().filter(|bound| !bound.action.same_approver && bound.action.tier(approval).is_some());

@@ -92,6 +92,22 @@ const REPLACED: [&str; 13] = [
     "RunRules(key: Option<String>, files: BTreeSet<String>, outbound: BTreeMap<String,OutboundWebhook>, \
     access: Access, four_eyes: BTreeMap<String,Exclusion>)",
 ];
+/// Messages that no served release sends, and those whose only field has got a name or a type parameter. The samples of each release have
+/// their bytes.
+const CHANGED_MESSAGES: [&str; 12] = [
+    "PeerRequest 01 Query(",
+    "PeerRequest 04 FreeSteps(",
+    "PeerResponse 01 Query(",
+    "Query 12 Inbox(InboxQuery)",
+    "Query 22 Starters(",
+    "Query 24 Figures(",
+    "Query 25 FigureRuns(",
+    "Query 39 Questions(Box<Caller>)",
+    "Query 46 Counters(Box<",
+    "QueryAnswer 17 Starters(",
+    "QueryAnswer 18 Figures(",
+    "QueryResponse(answers: Vec<QueryAnswer>",
+];
 /// Marks the released messages that held a type of openraft. Our own types now write their bytes, which
 /// `raft_messages_of_each_feature_level_keep_their_form` compares with the samples of each release.
 const OF_OPENRAFT: &str = "<TypeConfig>";
@@ -133,6 +149,9 @@ fn describe_fields(fields: &Fields, attributes: &[Attribute]) -> String {
 fn describe(source: &str) -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
     for item in syn::parse_file(source).unwrap().items {
+        // The table of queries is an enum in a macro.
+        let item =
+            if let Item::Macro(call) = &item { syn::parse2(call.mac.tokens.clone()).unwrap_or(item) } else { item };
         if let Item::Struct(item) = &item
             && is_decoded(&item.attrs)
         {
@@ -205,7 +224,7 @@ fn stored_types_only_get_new_variants() {
     let releases = in_repository("tests/released");
     let lists = entries(&releases).map(|release| release.join("types/types.txt")).filter(|list| list.exists());
     let mut known: BTreeSet<_> = lists.chain([in_repository(UNRELEASED)]).flat_map(|list| lines(&list)).collect();
-    known.retain(|old| !old.contains(OF_OPENRAFT));
+    known.retain(|old| !old.contains(OF_OPENRAFT) && !CHANGED_MESSAGES.iter().any(|start| old.starts_with(start)));
     known.retain(|old| !REPLACED.contains(&old.as_str()) && !current.iter().any(|new| extends(new, old)));
     let (changed, new) = (only_in(&known, &current), only_in(&current, &known));
     assert!(

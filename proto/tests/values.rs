@@ -88,7 +88,7 @@ fn grants_and_groups_stay_apart() {
 fn an_entry_of_a_newer_release_names_its_level() {
     let entry = |level| codec::encode(&(level, Timestamp(5), 1_u64, 99_u8));
     let error = |level| Entry::decode(&entry(level)).err().map_or_default(|error| error.0);
-    let newer = FeatureLevels::SUPPORTED.newest + 1;
+    let newer = FeatureLevels::SERVED.newest + 1;
     assert!(error(newer).contains(&format!("the cluster uses feature level {newer}")), "{}", error(newer));
     assert!(!error(newer - 1).contains("feature level"), "{}", error(newer - 1));
 }

@@ -41,6 +41,7 @@ pub fn expected() -> Vec<(&'static str, Vec<String>)> {
                 "InterruptedSnapshot",
                 "KilledRestore",
                 "KilledRecovery",
+                "CrashDuringRaise",
                 "LostPayment",
                 "UnknownOutcome",
                 "Subscription",

@@ -16,7 +16,7 @@ const AGED_NODES_MAX: u16 = 5;
 /// `simtests/mutants/hunt_guards.py` has the same two numbers.
 const PAYDAY_EVERY: u64 = 10;
 const PAYDAY_OF_ACTIONS_EVERY: u64 = 20;
-/// These paydays begin with the first release that has actions.
+/// These paydays begin with the previous release.
 const OLD_PAYDAY_EVERY: u64 = 40;
 const ACTIONS_EVERY: u64 = 4;
 
@@ -58,7 +58,7 @@ pub struct Setup {
     pub replication_factor: u16,
     /// Whether the nodes start with the release of an earlier feature level.
     pub old_release: bool,
-    /// The newest feature level of that release.
+    /// The feature level of that release. Below the floor, no client pays, and the upgrade stops all nodes.
     pub old_level: u32,
     /// The longest flush without a fault.
     pub flush_ms: u64,
@@ -89,7 +89,7 @@ pub struct Setup {
 }
 
 pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
-    let levels = FeatureLevels::SUPPORTED;
+    let levels = FeatureLevels::SERVED;
     let mut dice = Dice(Dice(seed).roll());
     let nodes = dice.of(&[1, 1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 6, 7, 8, 9]);
     let (flush_ms, latency_ms) = match dice.between(1, 20) {
@@ -106,8 +106,7 @@ pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
         shards: dice.of(&[1, 1, 2, 2, 3, 4]),
         replication_factor: dice.of(&[1, 3, 3, 3, 3, 3, 3, 5]),
         old_release: dice.percent(25),
-        old_level: levels.oldest
-            + u32::try_from(seed % u64::from(levels.newest - levels.oldest)).expect("a few levels"),
+        old_level: levels.oldest - Dice(seed.rotate_left(8)).of(&[0, 0, 1, 2]),
         flush_ms,
         latency_ms,
         election_timeout_ms: dice.of(&[600, 600, 600, 600, 1000, 2000]),
@@ -134,7 +133,7 @@ pub fn plan(seed: u64) -> (Setup, Vec<Fault>) {
     }
     if seed.is_multiple_of(OLD_PAYDAY_EVERY) {
         // Only the members of a cluster can have an older feature level.
-        setup = Setup { founders: 1, old_release: true, old_level: FeatureLevels::ACTIONS, ..setup };
+        setup = Setup { founders: 1, old_release: true, old_level: levels.oldest, ..setup };
     }
     match setup.story {
         Story::Mixed => mixed(seed, setup, dice),
@@ -232,7 +231,7 @@ fn swarm(setup: &Setup, mut dice: Dice) -> Setup {
         shards: if nodes > 1 { nodes } else { setup.shards.min(2) },
         replication_factor: 1,
         old_release: features.has(Feature::OldLevel),
-        old_level: FeatureLevels::SUPPORTED.newest - 1,
+        old_level: FeatureLevels::SERVED.newest - 1,
         has_backup: features.has(Feature::Restore),
         has_mail: false,
         remove_after: None,
@@ -297,7 +296,7 @@ fn deposed_leaders(setup: &Setup, mut dice: Dice) -> Option<Fault> {
 
 /// Needs leases on the catalog, and a third node that gives both sides a majority.
 fn missed_publications(setup: &Setup, mut dice: Dice) -> Option<Fault> {
-    (setup.nodes >= 3 && !setup.old_release && dice.percent(25)).then(|| Fault {
+    (setup.nodes >= 3 && dice.percent(25)).then(|| Fault {
         kind: Kind::MissedPublications,
         at: dice.ms(2500, setup.duration_ms),
         lasts: dice.ms(2000, 5000),

@@ -51,9 +51,12 @@ pub fn world() -> &'static World {
 
 impl World {
     pub fn create(setup: Setup, late_flush: bool) {
-        let levels = FeatureLevels::SUPPORTED;
-        let release =
-            Shared::new(if setup.old_release { FeatureLevels { newest: setup.old_level, ..levels } } else { levels });
+        let levels = FeatureLevels::SERVED;
+        let release = Shared::new(if setup.old_release {
+            FeatureLevels { oldest: setup.old_level, newest: setup.old_level }
+        } else {
+            levels
+        });
         WORLD.get_or_init(|| Self {
             join_list: Shared::new((1..=setup.founders).collect()),
             setup,

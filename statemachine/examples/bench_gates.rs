@@ -70,7 +70,7 @@ fn measure<T>(times: &mut Vec<Duration>, work: impl FnOnce() -> T) -> T {
 fn play(process: &Process, gates: &Gates, approves: bool) -> Vec<Duration> {
     let mut w = World::new(std::slice::from_ref(process));
     w.context.run_data_bytes_max = 1 << 20;
-    raise_feature_level(&mut w.store, FeatureLevels::SUPPORTED.newest).unwrap();
+    raise_feature_level(&mut w.store, FeatureLevels::SERVED.newest).unwrap();
     let mut rules = RunRules::default();
     rules.controls.gates.clone_from(gates);
     let install = InstallRules { org: "o".to_owned(), process: "p".to_owned(), number: 1, rules };

@@ -2,7 +2,7 @@
 //! shards. Pure and synchronous.
 //!
 //! **A text that a command stores in a row never changes**, such as the note of an escalation or an issue in a hand-off. Otherwise,
-//! replicas of two releases would compute different rows, and stop. Other words need a new feature level.
+//! replicas of two releases would compute different rows, and stop. Other words need a new [rule](replay).
 
 pub mod catalog;
 pub mod coordinator;
@@ -11,6 +11,7 @@ pub mod gates;
 mod key_bytes;
 pub mod layout;
 pub mod machine;
+pub mod replay;
 pub mod rights;
 pub mod shard;
 pub mod store;

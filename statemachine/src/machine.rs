@@ -7,6 +7,7 @@ use std::sync::Arc;
 use quorate_proto::{Command, Entry, FeatureLevels, Outcome, Reply, StateRow};
 
 use crate::catalog;
+use crate::replay;
 use crate::shard;
 use crate::shard::Definitions;
 use crate::store::{Fatal, ShardCache, Store};
@@ -16,7 +17,7 @@ use crate::store::{Fatal, ShardCache, Store};
 pub struct Machine {
     /// The cache of process definitions.
     pub definitions: Arc<Definitions>,
-    /// Entries of other levels stop the replica.
+    /// Entries above these levels stop the replica.
     pub levels: FeatureLevels,
 }
 
@@ -25,14 +26,14 @@ impl Machine {
     ///
     /// `Fatal` stops the replica: another build wrote the state, or the state is damaged.
     pub fn apply(&self, store: &mut dyn Store, entry: &Entry) -> Result<Outcome, Fatal> {
-        self.levels.check(entry.level, "this node").map_err(Fatal)?;
+        self.levels.check_data(entry.level, "this node").map_err(Fatal)?;
         match &entry.command {
             Command::Shard(command) => {
-                shard::raise_feature_level(store, entry.level)?;
+                replay::raise_shard(store, entry.level)?;
                 shard::apply(store, &self.definitions, entry.at, command)
             }
             Command::Catalog(command) => {
-                catalog::raise_feature_level(store, entry.level)?;
+                replay::raise_catalog(store, entry.level)?;
                 catalog::apply(store, entry.at, command)
             }
             // The replica computes the digest itself, after this entry.

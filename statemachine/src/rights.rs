@@ -88,11 +88,6 @@ pub fn change(caller: &Caller) -> Result<(), Denied> {
     if !is_operator(caller) && caller.has(Grant::Auditor) { Err(Denied::Auditor) } else { Ok(()) }
 }
 
-/// Whether the caller's grants can refuse a write in a process without bindings.
-pub fn is_limited_by_grants(caller: &Caller) -> bool {
-    change(caller).is_err() || caller.is_machine() || caller.grants().any(|grant| matches!(grant, Grant::Step { .. }))
-}
-
 /// What operators do with a process and its runs, except legal holds and erasure.
 pub fn manage(caller: &Caller, access: &Access) -> Right {
     change(caller)?;

@@ -107,8 +107,6 @@ pub struct UndoneList {
     pub counts: BTreeMap<UndoneKind, u64>,
     /// The open runs with steps that no agent gets yet.
     pub waiting_runs: u64,
-    /// The feature level of the restored data.
-    pub feature_level: u32,
 }
 
 impl UndoneList {

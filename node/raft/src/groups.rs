@@ -102,9 +102,15 @@ pub const REMOVED: &str = "the node that you called was removed from the cluster
 pub trait Groups: Send + Sync + 'static {
     fn shards(&self) -> Shards;
 
-    /// The feature level of the cluster, as far as this node knows.
-    fn feature_level(&self) -> u32 {
-        FeatureLevels::SUPPORTED.newest
+    /// Whether the cluster uses the feature level of this release, as far as this node knows. Until then, nodes of the previous
+    /// release may run, so send no command or message that they lack.
+    fn is_upgraded(&self) -> bool {
+        true
+    }
+
+    /// Whether the local replica has at least the level of the previous release. Below it, each read of the group fails.
+    fn is_served(&self, _: GroupId) -> bool {
+        true
     }
 
     /// Whether the cluster may act on other systems, as far as this node knows from its stores.

@@ -74,12 +74,12 @@ impl Groups for MemoryGroups {
         Shards { initial: self.shards, total: self.shards }
     }
 
-    fn feature_level(&self) -> u32 {
-        self.lock().feature_level.unwrap_or(FeatureLevels::SUPPORTED.newest)
+    fn is_upgraded(&self) -> bool {
+        self.lock().feature_level.is_none_or(|level| level >= FeatureLevels::SERVED.newest)
     }
 
     async fn propose(&self, group: GroupId, command: Command) -> Result<Outcome, Unavailable> {
-        let level = self.feature_level();
+        let level = self.lock().feature_level.unwrap_or(FeatureLevels::SERVED.newest);
         let mut state = self.lock_running()?;
         let entry = Entry { level, at: self.clock.now(), origin: 1, command };
         let store = Arc::make_mut(state.stores.entry(group).or_default());

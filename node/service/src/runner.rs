@@ -70,8 +70,6 @@ pub trait Job: Send {
     /// The job's name. Metrics use it, so it never changes.
     const NAME: &'static str;
     const SCOPE: JobScope;
-    /// The job waits until the cluster has this feature level.
-    const LEVEL: u32 = 1;
     /// A job that acts on other systems waits while a blocker stops such effects.
     const WAITS_FOR_RELEASE: bool = false;
     const INTERVAL: Duration;
@@ -212,8 +210,8 @@ impl Runner {
     }
 
     fn should_run<J: Job>(&self, group: GroupId) -> bool {
-        (matches!(J::SCOPE, JobScope::Node | JobScope::AllShards) || self.groups.leads(group))
-            && (J::LEVEL == 1 || self.groups.feature_level() >= J::LEVEL)
+        (matches!(J::SCOPE, JobScope::Node | JobScope::AllShards)
+            || (self.groups.leads(group) && self.groups.is_served(group)))
             && (!J::WAITS_FOR_RELEASE
                 || ServiceState::read(&*self.groups).is_ok_and(|standing| standing.stops_effects().is_none()))
     }

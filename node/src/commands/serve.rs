@@ -164,7 +164,7 @@ fn cluster_options(cluster: Option<&ClusterConfig>, shards: Option<u16>) -> anyh
         join_token,
         dead_node_remove_after,
         add_shards_after: Duration::from_secs(cluster.add_shards_after_s),
-        levels: FeatureLevels::SUPPORTED,
+        levels: FeatureLevels::SERVED,
     };
     Ok(Some(ClusterOptions { listener, settings, tls: cluster.tls.clone(), secret, wrap_network: None }))
 }

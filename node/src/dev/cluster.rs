@@ -37,7 +37,7 @@ pub(crate) fn member(listener: TcpListener, join: &[String], shards: u16) -> any
         join_token: None,
         dead_node_remove_after: None,
         add_shards_after: std::time::Duration::ZERO,
-        levels: FeatureLevels::SUPPORTED,
+        levels: FeatureLevels::SERVED,
     };
     Ok(ClusterOptions { listener, settings, tls: None, secret: None, wrap_network: None })
 }

@@ -90,12 +90,7 @@ pub(crate) async fn publish(groups: &dyn Groups, org: &str) -> anyhow::Result<()
             publish_file(groups, org, file.contents(), roles).await.with_context(|| format!("example {name}"))?;
             continue;
         };
-        let has_actions = !set.bindings.rules.controls.tools.is_empty();
-        let level = if has_actions { FeatureLevels::ACTIONS } else { FeatureLevels::CONTROLS };
-        // The folder of an earlier release gets this example at the next start.
-        if groups.feature_level() >= level {
-            bind(groups, SetBindings { roles, ..set }).await.with_context(|| format!("example {name}"))?;
-        }
+        bind(groups, SetBindings { roles, ..set }).await.with_context(|| format!("example {name}"))?;
     }
     Ok(())
 }
@@ -130,11 +125,7 @@ pub(crate) async fn publish_file(
     file: &[u8],
     roles: BTreeMap<String, String>,
 ) -> anyhow::Result<()> {
-    let (document, workflows) = quorate_workflow::read_process(None, file).map_err(|issues| anyhow!("{issues:?}"))?;
-    // The folder of an earlier release gets this example at the next start.
-    if !workflows.is_empty() && groups.feature_level() < FeatureLevels::WORKFLOWS {
-        return Ok(());
-    }
+    let (document, _) = quorate_workflow::read_process(None, file).map_err(|issues| anyhow!("{issues:?}"))?;
     let process = document.process.name.clone();
     change(groups, CatalogCommand::ImportDraft(Box::new(draft(org, file, document)))).await?;
     let (org, by) = (org.to_owned(), OPERATOR.to_owned());

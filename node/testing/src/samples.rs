@@ -15,11 +15,15 @@ const HOW_TO_CHANGE: &str = "nodes with the previous release would read it wrong
 const HOW_TO_WRITE: &str = "run: WRITE_SAMPLES=1 cargo nextest run --workspace -E 'test(feature_level)'";
 pub const TABLES: [(Table, &str); 3] = [(Table::Meta, "meta"), (Table::Log, "log"), (Table::State, "state")];
 
+/// The messages of released levels that no served release sends.
+const UNUSED: [&str; 3] = ["Starters", "Figures", "FigureRuns"];
+
 /// A message or a row: its kind, its name or key, and its bytes.
 pub type Sample = (String, Vec<u8>, Vec<u8>);
 
+/// The levels whose data this release opens.
 pub fn levels() -> std::ops::RangeInclusive<u32> {
-    FeatureLevels::SUPPORTED.oldest..=FeatureLevels::SUPPORTED.newest
+    1..=FeatureLevels::SERVED.newest
 }
 
 /// The folders in `tests/released/`.
@@ -78,9 +82,9 @@ pub fn check_messages(name: &str, messages: &[Sample]) {
     for level in levels() {
         for sample in read(level, name) {
             let (kind, name, _) = &sample;
-            let name = name.escape_ascii();
+            let name = name.escape_ascii().to_string();
             assert!(
-                messages.contains(&sample),
+                messages.contains(&sample) || UNUSED.contains(&name.as_str()),
                 "the {kind} {name} of feature level {level} has changed: {}",
                 advice(level)
             );

@@ -384,7 +384,7 @@ async fn an_agent_cannot_hide_a_lost_try_with_the_words_of_a_limit() {
     let payout = Payout::start().await;
     payout.bind("roles: { finance: g_finance }");
     let renewed = payout.call("renew", json!({ "token": payout.claim("assess").await, "progress": "Sent" })).await;
-    let note = format!("Action 1 is stopped.\n{}", quorate_statemachine::shard::questions::released::notes::CHOICES);
+    let note = format!("Action 1 is stopped.\n{}", quorate_statemachine::replay::questions::notes::CHOICES);
     payout.call("escalate", json!({ "token": renewed["data"]["token"], "note": note })).await;
     let view = payout.json("ops", &format!("runs show {}", payout.run));
     let item = view["workItems"][0]["id"].as_str().unwrap();

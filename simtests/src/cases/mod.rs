@@ -67,7 +67,7 @@ pub fn setup(name: &str) -> Setup {
         founders: old_release.into(),
         replication_factor: 1,
         old_release,
-        old_level: if is_at_level_5 { FeatureLevels::OUTCOMES } else { FeatureLevels::TOOL_JOURNAL },
+        old_level: if is_at_level_5 { 5 } else { 4 },
         lease_ms: 600_000,
         has_actions: name.starts_with("actions"),
         is_large: false,

@@ -169,7 +169,7 @@ pub async fn upgrade_with_open_calls() -> Option<()> {
     treasurer::cancel(ended.origin.run).await?;
 
     world().has_had_fault.set(true);
-    world().release.set(FeatureLevels::SUPPORTED);
+    world().release.set(FeatureLevels::SERVED);
     world().machines.get()[0].stop().await;
     within(Duration::from_mins(1), async || has_outcomes().then_some(()).ok_or_else(String::new)).await.ok()?;
     liveness::wait_until_healthy().await;

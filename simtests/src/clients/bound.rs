@@ -18,12 +18,10 @@ use crate::world::world;
 pub const SECRET_NAME: &str = "shared";
 pub const SECRET: &str = "whsec_c2ltdWxhdGVkLXNlY3JldC1vZi0zMi1ieXRlcy0wMTI=";
 
-/// Publishes and binds a process, unless that has succeeded before. `front` has its `inputs` and `steps`. Returns `None` until the
-/// cluster supports bindings.
+/// Publishes and binds a process, unless that has succeeded before. `front` has its `inputs` and `steps`.
 pub async fn ensure(name: &'static str, mut front: Value, bindings: Value) -> Option<()> {
     static BOUND: Shared<BTreeSet<&str>> = Shared::new(BTreeSet::new());
     if !BOUND.with(|names| names.contains(name)) {
-        dice().any(&world().nodes())?.api.check_level(FeatureLevels::BINDINGS).ok()?;
         front["name"] = json!(name);
         front["description"] = json!("Has bindings.");
         publish_source(name, format!("---\n{front}\n---\nBody.\n")).await.ok()?;

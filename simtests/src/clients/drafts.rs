@@ -13,7 +13,6 @@ const NAME: &str = "drafted";
 const BINDINGS: &str = "protected: true";
 
 pub async fn write() -> Option<()> {
-    dice().any(&world().nodes())?.api.check_level(FeatureLevels::DRAFT_BINDINGS).ok()?;
     let source = generate(NAME);
     change_catalog(if dice().percent(50) { any_import(source) } else { any_suggestion(source) }).await.ok()
 }

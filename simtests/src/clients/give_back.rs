@@ -16,7 +16,6 @@ use crate::world::{sleep_ms, world};
 const AGENT: &str = "agent-8";
 
 pub async fn race() -> Option<()> {
-    dice().any(&world().nodes())?.api.check_level(FeatureLevels::GIVE_BACK).ok()?;
     if dice().percent(10) {
         return return_a_group().await;
     }

@@ -45,7 +45,7 @@ pub fn generate(name: &str) -> String {
 fn step(id: &str, next: &str) -> Value {
     let output = json!({ "n": "number" });
     let mut step = match dice().between(1, 20) {
-        1 if !world().setup.old_release => {
+        1 => {
             let steps = json!({ "start": { "kind": "manual" }, "done": { "kind": "finish", "depends_on": ["start"] } });
             json!({ "agent": "Work.", "output": output, "workflow": { "name": "work", "steps": steps } })
         }

@@ -49,7 +49,6 @@ fn bindings(limit: u64) -> Value {
 }
 
 pub async fn race() -> Option<()> {
-    dice().any(&world().nodes())?.api.check_level(FeatureLevels::CONTROLS).ok()?;
     let steps = json!([
         { "id": "sort", "agent": "Sort it.", "output": { "n": "number" }, "next": ["budget", "release"],
           "check": [{ "ask": "It is done.", "pass": 0.9, "fail": 0.2 }], "advisory": true },

@@ -177,7 +177,7 @@ fn destroy() -> (&'static Machine, Vec<Hold>) {
     world.record.with(|record| record.is_closed = true);
     restored::IS_HELD.set(true);
     world.cluster.set(None);
-    world.release.set(FeatureLevels::SUPPORTED);
+    world.release.set(FeatureLevels::SERVED);
     let first = world.machines.get()[0];
     world.join_list.with(|list| {
         // The other machines must find the new cluster.

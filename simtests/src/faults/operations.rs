@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join;
 use quorate_cluster::cluster::topology::Topology;
 use quorate_model::admin::{AddShardsRequest, JoinTokenRequest};
-use quorate_proto::FeatureLevels;
+use quorate_proto::{FeatureLevels, GroupId};
 use quorate_raft::groups::Groups as _;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
@@ -16,12 +16,16 @@ use crate::clients::owner::operate;
 use crate::invariants::{advice, backup, liveness, status};
 use crate::machine::Machine;
 use crate::ports::disk::Disk;
-use crate::world::{within, world};
+use crate::report;
+use crate::world::{sleep_ms, within, world};
 
 /// Held while a replica is missing for good. The operator never gives up a second one meanwhile.
 pub(super) static REPLACING: Mutex<()> = Mutex::const_new(());
 /// How long the operator waits for a healthy cluster before the work.
 pub(super) const PATIENCE: Duration = Duration::from_secs(15);
+
+/// How often a fault looks for a node that has begun to raise its groups. That covers the first elections.
+const RAISE_POLLS: u32 = 400;
 
 /// Waits a little until the cluster is healthy, and each group can lose a replica.
 pub(super) async fn wait_for_redundancy() -> Option<()> {
@@ -41,13 +45,33 @@ impl Fault {
         }
     }
 
-    /// A rolling upgrade, which may stop halfway.
+    /// A rolling upgrade, which may stop halfway. A cluster below the floor has to stop all nodes instead.
     pub(super) async fn upgrade(&mut self) -> Option<()> {
         (world().setup.old_release && world().cluster.get().is_some()).then_some(())?;
-        world().release.set(FeatureLevels::SUPPORTED);
+        if world().release.get().newest < FeatureLevels::SERVED.oldest {
+            return self.upgrade_all_at_once().await;
+        }
+        world().release.set(FeatureLevels::SERVED);
         for machine in world().machines.get().into_iter().skip(self.dice.of(&[0, 0, 1])) {
             machine.stop().await;
             sleep(self.lasts / 4).await;
+        }
+        Some(())
+    }
+
+    /// The nodes then raise each group to the floor. Each node crashes once more when its catalog is raised, before or after its shards.
+    async fn upgrade_all_at_once(&mut self) -> Option<()> {
+        world().release.set(FeatureLevels::SERVED);
+        world().machines.get().into_iter().for_each(|machine| drop(machine.crash()));
+        let mut left = world().machines.get();
+        for _ in 0..RAISE_POLLS {
+            sleep_ms(self.dice.between(1, 20)).await;
+            for machine in left
+                .extract_if(.., |machine| machine.node().is_some_and(|node| node.groups.is_served(GroupId::Catalog)))
+            {
+                report::count("event", "CrashDuringRaise");
+                drop(machine.crash());
+            }
         }
         Some(())
     }

@@ -48,11 +48,8 @@ pub async fn check_ready_nodes_serve(majority: &[&'static Machine]) {
         let node = running(machine);
         let readiness = within(PROBE_TIME, async || why_not_ready(&node).await).await;
         readiness.unwrap_or_else(|why| violated!("m{} is in the majority, but not ready {why}", machine.number));
-        // A run starts in the home of its request id. At the first feature level, no added shard is a home.
-        let shards = node.groups.shards();
-        let homes =
-            if node.groups.feature_level() >= FeatureLevels::MOVING_HOMES { shards.total } else { shards.initial };
-        let mut missing: BTreeSet<_> = (0..homes).collect();
+        // A run starts in the home of its request id.
+        let mut missing: BTreeSet<_> = (0..node.groups.shards().total).collect();
         for _ in 0..STARTS_MAX {
             let started = call(&node, "start_run", json!({ "process": PROCESS, "inputs": {} })).await;
             let run = &started["run"]["id"];

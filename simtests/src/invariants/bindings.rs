@@ -16,7 +16,6 @@ const LOST: &str = "lost";
 /// In a tenth of the seeds, since it takes seconds.
 pub async fn check() -> Option<()> {
     let node = dice().any(&world().nodes()).filter(|_| dice().percent(10))?;
-    node.api.check_level(FeatureLevels::BINDINGS).ok()?;
     let rules = RunRules { key: Some("invoice".to_owned()), ..RunRules::default() };
     let install = InstallRules { org: ORG.to_owned(), process: LOST.to_owned(), number: 1, rules: rules.clone() };
     let command = Command::Shard(ShardCommand::InstallRules(Box::new(install)));

@@ -101,7 +101,7 @@ fn check_consents(bank: &Bank, whole: &Download) {
     for entry in bank.entries.iter().filter(is_named) {
         let has_run = |found: &&Value| found["run"] == entry.run;
         match entry.kind {
-            EntryKind::Call(number) if entry.feature_level >= FeatureLevels::EFFECTS => {
+            EntryKind::Call(number) => {
                 let is_call = |found: &&Value| has_run(found) && found["call"] == number;
                 let line = lines.iter().filter(is_call).find(|line| line["what"] == "call_begun");
                 let line = line.unwrap_or_else(|| violated!("the audit log lacks {entry:?}"));
@@ -143,12 +143,9 @@ async fn check_periods(bank: &Bank, whole: &Approvals) {
         let is_its_entry = |entry: &&&Entry| *entry.run == *id.run && entry.kind == EntryKind::Call(number_of(id));
         names_earlier_calls && calls.iter().find(is_its_entry).is_some_and(|entry| entry.is_shown)
     };
-    // Earlier releases have not stored with a call what has led to it.
-    let is_of_earlier_release = |run: &str| {
-        let case = bank.cases.iter().find(|case| case.run.id == Some(run));
-        case.is_none_or(|case| case.has_begun_at_old_level)
-    };
-    for call in whole.exceptions.iter().filter(|call| !is_of_earlier_release(&call.id.run) && !is_named(&call.id)) {
+    // A restore has lost the other runs, and the bank knows nothing of what led to their calls.
+    let is_known = |run: &str| bank.cases.iter().any(|case| case.run.id == Some(run));
+    for call in whole.exceptions.iter().filter(|call| is_known(&call.id.run) && !is_named(&call.id)) {
         let fails = failing.iter().any(|other| other.id == call.id && other.approved_by == call.approved_by);
         require!(fails, "call {} fails --four-eyes in the whole log, and not in the periods around {cut}", call.id);
     }

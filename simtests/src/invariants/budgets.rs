@@ -152,13 +152,6 @@ fn can_be_recounted(bank: &Bank, entry: &Entry) -> bool {
     entry.kind != EntryKind::Completion && !bank.erased_runs.contains(entry.run)
 }
 
-/// At the old level, an action that people report twice counts only from the first report.
-fn keeps_earlier_time(bank: &Bank, entry: &Entry) -> bool {
-    let is_by_hand = |entry: &Entry| matches!(entry.kind, EntryKind::ByHand | EntryKind::Completion);
-    let is_earlier = |other: &Entry| is_by_hand(other) && other.order == entry.order && other.at < entry.at;
-    entry.feature_level < FeatureLevels::EFFECTS && is_by_hand(entry) && bank.entries_of(entry.case).any(is_earlier)
-}
-
 fn least_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
     let now = Timestamp(world().now().0 + CLOCK_SLACK_MS);
     let mut counted = Vec::new();
@@ -170,7 +163,7 @@ fn least_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
         let has_call = entry.has_open_call || bank.entries_of(entry.case).any(is_called);
         let has_own_use = entry.kind != EntryKind::Completion || !has_call;
         let id = (entry.case, &entry.order, entry.is_call());
-        if is_known && is_judged && has_own_use && !keeps_earlier_time(bank, entry) && !counted.contains(&id) {
+        if is_known && is_judged && has_own_use && !counted.contains(&id) {
             counted.extend(limit.still_counts(Timestamp(entry.at.0 - CLOCK_SLACK_MS), now).then_some(id));
         }
     }

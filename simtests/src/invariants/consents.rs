@@ -15,7 +15,6 @@ use crate::swarm::order::{Order, PIN};
 use crate::swarm::page::{Action, Page, list};
 use crate::swarm::people::{self, Button, REQUESTER};
 use crate::swarm::policy::{FUNDING, LOWER_TIER, TOOL, VALID_MS};
-use crate::swarm::requests::feature_level;
 
 /// The bank takes its times after the answers, which an outage can delay.
 pub const CLOCK_SLACK_MS: i64 = 30_000;
@@ -54,12 +53,9 @@ pub fn check_person(bank: &Bank, case: usize, consent: &Consent) {
     require!(!bank.policy.excludes(by, approval), "{what}, although four eyes exclude her");
     // Nobody reassigns an item to her, so she can have the manager's item only as his deputy.
     let is_deputy = by == REQUESTER && approval == LOWER_TIER && bank.has(Feature::Deputies);
-    // An earlier release can have handed her the item.
-    let is_of_earlier_release = is_renewal && bank.cases[case].has_begun_at_old_level;
-    require!(!is_deputy || is_of_earlier_release, "{what} as a deputy, although she has requested it");
+    require!(!is_deputy, "{what} as a deputy, although she has requested it");
     let has_typed = bank.policy.is_fully_protected && run.correctors.values().any(|corrector| *corrector == by);
-    let has_level = feature_level() >= FeatureLevels::EFFECTS;
-    require!(!has_typed || !has_level, "{what}, although she has typed one of its values");
+    require!(!has_typed, "{what}, although she has typed one of its values");
     let mut other_tier = run.consents.iter().filter(|other| other.approval != approval);
     let mut holders = Vec::from_iter(other_tier.clone().find(|other| !other.is_renewal));
     holders.extend(other_tier.rfind(|other| other.is_renewal));
@@ -86,7 +82,7 @@ pub fn check_answer(bank: &Bank, page: &Page, button: &Button) {
 
 /// Whoever completes a step with open actions answers a question about those.
 pub fn check_completion(page: &Page, unfinished: &[Action]) {
-    let is_plain = page.asks("escalation") && feature_level() >= FeatureLevels::EFFECTS;
+    let is_plain = page.asks("escalation");
     require!(!is_plain || unfinished.is_empty(), "{} is completed as if it had no open action", page.id());
 }
 

@@ -41,11 +41,8 @@ fn may_have_happened(run: &'static str, action: u32) -> bool {
     tool_calls::calls_of(run).iter().any(|call| call.action == Some(action) && call.counts())
 }
 
-/// After the last fault. Older feature levels do not count a corrected call.
+/// After the last fault.
 pub async fn check() {
-    if world().setup.old_release {
-        return;
-    }
     let are_counted = within(LEARNING_LIMIT, async || {
         let stored = stored()?;
         for (key, expected) in expected() {

@@ -15,7 +15,7 @@ pub fn check_call(bank: &Bank, call: &Entry) {
     let same_invoice = bank.entries_of(call.case).filter(|earlier| earlier.order.invoice == call.order.invoice);
     for earlier in same_invoice.filter(|earlier| earlier.is_paid || earlier.kind == EntryKind::Skip) {
         require!(
-            earlier.is_shown || is_unknown_to_earlier_release(earlier, call),
+            earlier.is_shown,
             "{} pays an invoice unasked after {:?} (lost: {}, same arguments: {}): {call:?} follows {earlier:?}",
             call.run,
             earlier.kind,
@@ -23,12 +23,4 @@ pub fn check_call(bank: &Bank, call: &Entry) {
             earlier.order == call.order
         );
     }
-}
-
-/// Earlier releases recognize only an equal call, and announce nothing else.
-fn is_unknown_to_earlier_release(earlier: &Entry, call: &Entry) -> bool {
-    let is_same_call = earlier.is_call() && earlier.order == call.order && !call.order.follows;
-    let is_of_earlier_release = call.feature_level < FeatureLevels::EFFECTS
-        || (earlier.is_lost && earlier.feature_level < FeatureLevels::EFFECTS);
-    is_of_earlier_release && !is_same_call
 }

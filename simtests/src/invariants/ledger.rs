@@ -178,7 +178,7 @@ pub fn check_repeat(request: &Request, answer: &Value) {
     });
 }
 
-/// `answer` is that of `quorate_end_call`. It names no outcome below feature level 5.
+/// `answer` is that of `quorate_end_call`.
 pub fn check_outcome(origin: &Origin, answer: &Value, known: &str) {
     let outcome = answer["outcome"].as_str().unwrap_or(known);
     require!(outcome == known, "a call of {} is {known}, but is recorded as {outcome}", origin.run);

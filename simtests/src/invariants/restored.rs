@@ -46,7 +46,7 @@ pub async fn check_and_release(backup: &States) {
         .map(|(number, _)| number)
         .take(500)
         .collect();
-    // It is refused without items, and at an older feature level.
+    // It is refused without items.
     let _ = operate(move |operations, operator, id| async move {
         operations.skip_repeats(&operator, id, SkipRequest { items }).await
     })
@@ -57,7 +57,6 @@ pub async fn check_and_release(backup: &States) {
     )
     .await);
 
-    // It is refused at an older feature level.
     let _ = confirm_restored_runs(|_| true).await;
     for run in lost_payments(&before, backup) {
         report::count("event", "LostPayment");

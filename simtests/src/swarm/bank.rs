@@ -32,7 +32,6 @@ pub struct Case {
     pub number: usize,
     /// The invoices as the agent has last worded them.
     pub wanted: Vec<Order>,
-    pub has_begun_at_old_level: bool,
     /// A restore takes this part back.
     pub run: Run,
 }
@@ -114,7 +113,6 @@ pub struct Entry {
     pub has_open_call: bool,
     /// Whether a person has approved it, or has let it pass a limit.
     pub has_consent: bool,
-    pub feature_level: u32,
     /// The people without whom it would not have happened.
     pub caused_by: BTreeSet<&'static str>,
     /// The person who has let it be tried again.
@@ -212,7 +210,6 @@ impl Bank {
             is_unrecorded: false,
             has_open_call: false,
             has_consent: run.is_approved(order) || run.waivers.iter().any(|waiver| waiver.order == *order),
-            feature_level: super::requests::feature_level(),
             caused_by: BTreeSet::new(),
             retried_by: None,
         }

@@ -11,7 +11,6 @@ use super::order::Order;
 use super::page::{Action, Page, limits_in, names_limit};
 use super::people::Button;
 use super::policy::{RECHECK, REVIEW};
-use super::requests::feature_level;
 use crate::dice::dice;
 use crate::invariants::consents;
 use crate::rare::{self, RareState};
@@ -151,12 +150,6 @@ impl Swarm {
         let mut warns = ["passed_over_action", "announcement", "restored_step"].iter().any(|kind| page.asks(kind));
         let present = limits_in(page.note(), &self.bank.policy).into_iter();
         let mut passed: Vec<_> = present.filter(|it| it.may_be_passed_by(page.reader)).map(|it| it.name).collect();
-        // At the old level, she also waives a limit that was renamed or removed meanwhile. Its name can come back.
-        if feature_level() < FeatureLevels::EFFECTS {
-            let is_gone = |name: &&str| self.bank.policy.limits.iter().all(|limit| limit.name != *name);
-            let names = NAMES.into_iter().chain([TOTALS[1]]);
-            passed.extend(names.filter(is_gone).filter(|name| names_limit(page.note(), name)));
-        }
         for limit in passed {
             warns |= limit == ONCE;
             let waiver = Waiver { order: orders[0].clone(), limit, by: page.reader, promised_for: None };
@@ -181,8 +174,7 @@ impl Swarm {
         if let Some(entry) = self.bank.entries.iter_mut().find(is_asked) {
             entry.corrected_at = (entry.is_denied && has_happened).then(|| world().now());
             entry.is_denied = !has_happened;
-            let is_stored = feature_level() >= FeatureLevels::EFFECTS;
-            entry.retried_by = (answer == CallAnswer::NotHappened && is_stored).then_some(person);
+            entry.retried_by = (answer == CallAnswer::NotHappened).then_some(person);
             self.bank.misreported.extend((entry.is_paid != has_happened).then_some(order.invoice));
         } else {
             // A restore has recorded the call of another cluster.

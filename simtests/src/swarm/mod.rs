@@ -193,12 +193,7 @@ impl Swarm {
         if let Some(order) = dice().any(&earlier).filter(|_| dice().percent(30)) {
             wanted[0] = order.reworded();
         }
-        self.bank.cases.push(Case {
-            number: self.bank.cases.len(),
-            wanted,
-            has_begun_at_old_level: false,
-            run: Run::default(),
-        });
+        self.bank.cases.push(Case { number: self.bank.cases.len(), wanted, run: Run::default() });
     }
 
     fn new_invoice(&mut self) -> Order {
@@ -250,8 +245,7 @@ impl Swarm {
         let run = view["run"]["id"].as_str().expect("the id of a run");
         report::note(format_args!("case {case} has the run {run}"));
         self.bank.cases[case].run.id = Some(run);
-        if requests::feature_level() < FeatureLevels::SUPPORTED.newest {
-            self.bank.cases[case].has_begun_at_old_level = true;
+        if requests::feature_level() < FeatureLevels::SERVED.newest {
             self.bank.mark_case(Feature::OldLevel, case);
         }
         run

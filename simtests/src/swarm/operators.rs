@@ -225,19 +225,17 @@ impl Swarm {
     }
 
     pub async fn upgrade(&mut self) {
-        if feature_level() == FeatureLevels::SUPPORTED.newest {
+        if feature_level() == FeatureLevels::SERVED.newest {
             return;
         }
         report::note(format_args!("FAULT the nodes get the new release"));
-        world().release.set(FeatureLevels::SUPPORTED);
+        world().release.set(FeatureLevels::SERVED);
         for machine in world().machines.get() {
             drop(machine.stop().await);
             liveness::wait_until_healthy().await;
         }
-        let is_raised = || feature_level() == FeatureLevels::SUPPORTED.newest;
+        let is_raised = || feature_level() == FeatureLevels::SERVED.newest;
         liveness::wait_until(async || is_raised().then_some(()).ok_or_else(|| "the level stays".to_owned())).await;
-        // A shard gets the level with its next entry. Until then, its pages follow the earlier rules.
-        self.bind().await;
     }
 
     pub async fn take_backup(&mut self) {
@@ -264,7 +262,7 @@ impl Swarm {
             point.cut_backup().await;
         }
         if dice().percent(50) {
-            world().release.set(FeatureLevels::SUPPORTED);
+            world().release.set(FeatureLevels::SERVED);
         }
         let at = (!ends_there).then_some(point.at);
         let options = |_| RestoreOptions { at, accept_data_loss: true, ..RestoreOptions::latest(world().now()) };

@@ -14,15 +14,6 @@ use crate::store::{Fatal, Store};
 
 pub(super) type CommandResult = Result<CatalogReply, Refusal>;
 
-/// Raises the feature level of the cluster to that of an entry. The first entry sets the level of a new cluster. Later,
-/// [`NodeCommand::RaiseFeatureLevel`] raises it, and then the leader uses it for new entries.
-pub fn raise_feature_level(store: &mut dyn Store, level: u32) -> Result<(), Fatal> {
-    if level > read::feature_level(store)? {
-        store.put(Key::FeatureLevel.encode(), codec::encode(&level));
-    }
-    Ok(())
-}
-
 /// Applies a command that the leader proposed at `proposed_at`. A refused command changes only the clock, and the
 /// record of [`once`].
 pub fn apply(store: &mut dyn Store, proposed_at: Timestamp, command: &CatalogCommand) -> Result<Outcome, Fatal> {

@@ -10,6 +10,7 @@ use super::keys::{self, Key, Tag};
 use super::names;
 use super::read::{all_rows, feature_level};
 use super::rows::{AbsenceRow, AuditAction};
+use crate::replay;
 use crate::shard::storage::index::index_form;
 use crate::store::{Fatal, Read, Store};
 
@@ -105,7 +106,7 @@ pub(super) fn set(
     }
     let row = AbsenceRow { org: org.to_owned(), person: person.clone(), absence: absence.clone() };
     command.store.put(own, codec::encode(&row));
-    if feature_level(command.store)? >= FeatureLevels::CHOOSERS {
+    if replay::DEPUTY_AUTHORS.applies(command.store)? {
         command.store.put(author_key(org, &person), codec::encode(&command.by));
     }
     command.add_audit_row(AuditAction::DeputySet { person, absence })?;
@@ -114,7 +115,7 @@ pub(super) fn set(
 
 fn forget(store: &mut dyn Store, org: &str, person: &Assigned) -> Result<(), Fatal> {
     store.delete(key(org, person));
-    if feature_level(store)? >= FeatureLevels::CHOOSERS {
+    if replay::DEPUTY_AUTHORS.applies(store)? {
         store.delete(author_key(org, person));
     }
     Ok(())

@@ -102,11 +102,6 @@ pub fn hold(store: &mut dyn Store, row: &RestoreRow, items: &[UndoneItem]) -> Re
     Ok(())
 }
 
-/// Feature level 1 has no command that ends a pause, and no other use for this row.
-pub fn release_at_level_1() -> Command {
-    Command::ReplaceRows { keys: keys::all(Tag::Deletion), rows: Vec::new() }
-}
-
 /// The pause of deletion by an operator, also while the hold hides it.
 pub fn operators_pause(store: &dyn Read) -> Result<Option<Pause>, Fatal> {
     if is_held(store)? {

@@ -24,7 +24,7 @@ pub mod schedules;
 pub mod stores;
 pub mod suggestions;
 
-pub use apply::{apply, raise_feature_level};
+pub use apply::apply;
 pub use command::once::{EXECUTED_MAX, executed};
 pub use command::people::{FORGOTTEN_AFTER, FORGOTTEN_MAX, PEOPLE_MAX};
 pub use command::process::refuse_changed_draft;

@@ -10,6 +10,7 @@ use super::keys::{self, Tag};
 use super::read;
 use super::rows::AuditAction;
 use crate::key_bytes::Reader;
+use crate::replay;
 use crate::shard::change::SERVER;
 use crate::store::{Fatal, Read, Store};
 use crate::undone::{UndoneItem, UndoneKind};
@@ -37,11 +38,8 @@ fn line(item: &UndoneItem) -> String {
     format!("{}: {}", subject.join(" "), item.text_without_key())
 }
 
-/// Each organization learns what it has lost. Below feature level 4, the audit log has no form for that.
+/// Each organization learns what it has lost.
 pub fn add_restore(store: &mut dyn Store, row: &RestoreRow, items: &[UndoneItem]) -> Result<(), Fatal> {
-    if read::feature_level(store)? < FeatureLevels::CONTROLS {
-        return Ok(());
-    }
     // A program that follows the log has read up to the failure, and gets only later entries.
     let at = read::clock(store)?.max(row.at);
     let what = if row.restored_to.is_some() { AuditAct::ClusterRestored } else { AuditAct::ClusterRecovered }.as_str();
@@ -84,7 +82,7 @@ pub(super) fn add_skip(operator: &mut ProcessCommand, item: &UndoneItem) -> Resu
 
 /// Other organizations do not learn who operates the server.
 fn add(operator: &mut ProcessCommand, org: &str, process: &str, note: AuditNote) -> Result<(), Fatal> {
-    if read::feature_level(operator.store)? < FeatureLevels::CONFIRMATIONS {
+    if !replay::RESTORE_AUDIT.applies(operator.store)? {
         return Ok(());
     }
     let unknown = ClientInfo::default();

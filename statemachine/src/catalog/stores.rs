@@ -22,12 +22,6 @@ pub fn put(store: &mut dyn Store, history: &History) {
     store.put(Key::Stores.encode(), codec::encode(&Named(history)));
 }
 
-/// Returns a command that overwrites the history below feature level 6, where only operators change it. Earlier releases ignore the row.
-pub fn replace(history: &History) -> Command {
-    let row = StateRow { key: Key::Stores.encode(), value: codec::encode(&Named(history)) };
-    Command::ReplaceRows { keys: keys::all(Tag::Stores), rows: vec![row] }
-}
-
 /// The entry of the audit log, for a change that concerns the guarantee. Its first detail names the store or the cluster.
 pub fn audit_note(before: &History, change: &StoreChange) -> Option<AuditNote> {
     let (what, details) = match change.clone() {

@@ -10,7 +10,6 @@ use quorate_proto::{Code, FeatureLevels, Outcome, Refusal, Reply, RequestIdStatu
 use super::access::readers;
 use super::command::{self, Call};
 use super::deletion::{attached_files, chunks, file_retention, retention};
-use super::lists::reindex;
 use super::people::{reassign, reminders, review};
 use super::refuse::{self, CommandError};
 use super::request_ids::request::{self, IdCheck};
@@ -22,6 +21,7 @@ use super::storage::rows::{Definition, InstalledVersion, RequestRow};
 use super::submission::refused_work::{end_evaluation, record_events, record_issues};
 use super::timers::tick::{fire_timers, fire_timers_of};
 use super::{gate_review, read};
+use crate::replay;
 use crate::store::{Fatal, Read, Store, find_empty_tags};
 
 /// Applies a command that the leader proposed at `proposed_at`.
@@ -61,10 +61,10 @@ pub fn apply(
             let more_timers = fire_timers(store, definitions, at)?;
             let more_reminders = reminders::fire(store, definitions, at)?;
             let more_chunks = chunks::delete_expired(store, at)?;
-            let more_runs = reindex::advance(store)?;
+            let more_runs = replay::reindex::advance(store)?;
             let more_readers = readers::backfill(store)?;
             let more_gates = gate_review::advance(store, definitions, at)?;
-            let more_calls = super::tools::backfill::advance(store, definitions, at)?;
+            let more_calls = replay::backfill::advance(store, definitions, at)?;
             let more = [more_timers, more_reminders, more_chunks, more_runs, more_readers, more_gates, more_calls];
             Ok(Ok(Reply::Ticked { more: more.contains(&true) }))
         }
@@ -133,34 +133,6 @@ pub fn needs(store: &dyn Read, definitions: &Definitions, write: &Write, at: Tim
 
 fn done(result: Result<(), Fatal>) -> Result<Outcome, Fatal> {
     result.map(|()| Ok(Reply::Done))
-}
-
-/// Raises the shard's feature level to that of an entry. It never goes back: a new leader may not know yet that the cluster's
-/// level was raised. A rule that changes with a level reads it with [`read::feature_level`].
-pub fn raise_feature_level(store: &mut dyn Store, level: u32) -> Result<(), Fatal> {
-    let before = match store.cache().and_then(|cache| cache.feature_level) {
-        Some(before) => before,
-        None => read::feature_level(store)?,
-    };
-    if level > before {
-        if level >= FeatureLevels::NOTIFICATION_DIGESTS && read::counter(store, &Key::OutboxNext)? > 0 {
-            super::outbox::start_digests(store)?;
-        }
-        store.put(Key::FeatureLevel.encode(), codec::encode(&level));
-    }
-    if before < FeatureLevels::SEARCH_TERMS && level >= FeatureLevels::SEARCH_TERMS {
-        reindex::start(store)?;
-    }
-    if before < FeatureLevels::OUTCOMES && level >= FeatureLevels::OUTCOMES {
-        super::tools::backfill::start(store)?;
-    }
-    if before < FeatureLevels::MONEY && level >= FeatureLevels::MONEY {
-        super::limits::recount::after_upgrade(store)?;
-    }
-    if let Some(cache) = store.cache() {
-        cache.feature_level = Some(level.max(before));
-    }
-    Ok(())
 }
 
 /// Sets the group's clock. Only a reset sets it back, even if the leader's clock goes back (CLOCK-ONE).
@@ -262,7 +234,7 @@ fn install_version(store: &mut dyn Store, install: &InstallVersion) -> Result<Ou
     // Nodes install the role map that they last read. A newer one may have arrived from another node: keep that.
     let newer = installed.filter(|installed| installed.mapping > install.mapping);
     let escalations = match &newer {
-        Some(newer) if read::feature_level(store)? >= FeatureLevels::BINDINGS => newer.escalations.clone(),
+        Some(newer) if replay::NEWER_ESCALATION_GROUP.applies(store)? => newer.escalations.clone(),
         Some(_) | None => install.escalations.clone(),
     };
     let (roles, mapping) = match newer {

@@ -12,6 +12,7 @@ use super::steps::{give_backs, stuck, unawaited};
 use super::storage::keys::Key;
 use super::storage::{index, read, usage};
 use super::{access, actions, figures, restored, tools, webhooks};
+use crate::replay;
 use crate::store::Fatal;
 
 /// The writes of a change: one journal row, the head, the index rows that differ, held events,
@@ -71,10 +72,10 @@ pub fn finish(mut change: Change, by: &str) -> Result<WriteBatch, Fatal> {
         }
     } else if let Some(Event::Started(started)) = row.events.first() {
         let place = RunsKey { started: change.head.started_at, run: change.head.run };
-        let level = read::feature_level(change.store)?;
+        let has_terms = replay::SEARCH_TERMS.applies(change.store)?;
         let is_held = writes.get(&Key::CallSecrets { run: change.head.run, revision }).is_some();
         let inputs = if is_held { search_index::without_arguments(&started.inputs) } else { started.inputs.clone() };
-        for key in search_index::input_rows(&change.head.org, place, &inputs, level) {
+        for key in search_index::input_rows(&change.head.org, place, &inputs, has_terms) {
             writes.put(&key, Vec::new());
         }
     }

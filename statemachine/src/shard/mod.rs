@@ -15,15 +15,15 @@
 //! | 6 | The same for one subject | `access::query`, `pauses::install`, `people::reassign`, `people::review`, `restored::announcements`, `restored::compare`, `submission::refused_work` |
 //! | 5 | What follows each change of a run | `blocking`, `catch_up`, `finish` |
 //! | 4 | Subjects with rows about runs | `access`, `call_index`, `deletion`, `figures`, `limits`, `lists`, `people`, `questions`, `request_ids`, `restored`, `steps`, `submission`, `webhooks` |
-//! | 4 | Views of them | `audit`, `outbox`, `timeline`, `topics`, `view`, `storage::verify`, `tools::backfill`, `tools::for_people` |
+//! | 4 | Views of them | `audit`, `outbox`, `timeline`, `topics`, `view`, `storage::verify`, `tools::for_people` |
 //! | 4 | Actions in front of people | `actions::amend`, `actions::voiding`, `actions::view` |
 //! | 3 | Tool calls | `tools`, `actions` |
-//! | 3 | The questions about them | `questions::ask`, `questions::waivers`, `questions::seen`, `questions::released::subjects`, `questions::released::level_6` |
+//! | 3 | The questions about them | `questions::ask`, `questions::waivers`, `questions::seen` |
 //! | 2 | A change of one run, and its gates | `run` |
 //! | 2 | The actions that gates judge | `actions::plan`, `actions::judge`, `actions::sentences`, `actions::context`, `tools::objection` |
 //! | 2 | What one step shows | `steps::item`, `steps::reports` |
 //! | 1 | Rows | `storage`, `rules`, `pauses`, `refuse` |
-//! | 1 | The notes of questions | `questions::note`, `questions::released::notes` |
+//! | 1 | The notes of questions | `questions::note` |
 //! | 1 | The stored form of a run | `run::event`, `run::head`, `run::fold`, `run::journal`, `run::data`, `run::timer` |
 
 pub mod access;
@@ -64,11 +64,11 @@ pub mod topics;
 mod view;
 pub mod webhooks;
 
-pub use apply::{apply, raise_feature_level};
+pub use apply::apply;
 pub use deletion::{chunks, file_retention, retention};
 pub use finish::finish;
 pub use install::install_rules;
-pub use lists::{reindex, search, search_index, search_terms};
+pub use lists::{search, search_index, search_terms};
 pub use people::reassign::has_items;
 pub use people::{inbox, reminders, subject};
 pub use request_ids::{homes, request, restore, run_keys};

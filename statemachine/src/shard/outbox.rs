@@ -10,25 +10,16 @@ use sha2::{Digest as _, Sha256};
 use super::run::data::hex;
 use super::storage::keys::Key;
 use super::storage::read;
+use crate::replay;
 use crate::store::{Fatal, Read, Store};
 
 /// Returns a notification's id, which is equal for each attempt to send it.
 pub fn id(store: &dyn Read, sequence: u64, notification: &Notification) -> Result<String, Fatal> {
     let has_digest = match read::row::<u64>(store, &Key::OutboxDigestsFrom)? {
         Some(first) => sequence >= first,
-        None => read::feature_level(store)? >= FeatureLevels::NOTIFICATION_DIGESTS,
+        None => replay::NOTIFICATION_DIGESTS.applies(store)?,
     };
     let Notification { run, at, .. } = notification;
     let id = format!("n_{}_{sequence}", run.0.shard);
     Ok(if has_digest { format!("{id}_{}", hex(&Sha256::digest(format!("{run} {}", at.0))[..8])) } else { id })
-}
-
-/// Gives all later notifications a digest, unless they get one already. A restore calls it at any feature level.
-pub fn start_digests(store: &mut dyn Store) -> Result<(), Fatal> {
-    let key = Key::OutboxDigestsFrom.encode();
-    if read::feature_level(store)? < FeatureLevels::NOTIFICATION_DIGESTS && store.get(&key)?.is_none() {
-        let next = read::counter(store, &Key::OutboxNext)?;
-        store.put(key, codec::encode(&next));
-    }
-    Ok(())
 }

@@ -74,7 +74,7 @@ pub(super) fn answer_within(
             QueryAnswer::DeliveryCounts(super::webhooks::counts::of_process(state, org, process)?)
         }
         Query::RequestRecorded { org, request } => QueryAnswer::RequestUsed(read::is_recorded(state, org, request)?),
-        Query::Clock => QueryAnswer::Clock(read::clock(state)?),
+        Query::Clock {} => QueryAnswer::Clock(read::clock(state)?),
         Query::Usage { org } => QueryAnswer::Usage(usage::usage(state, org)?),
         Query::Journal { org, run, revision } => {
             QueryAnswer::Journal(audit::journal_part(state, definitions, org, *run, *revision)?)
@@ -118,13 +118,12 @@ pub(super) fn answer_within(
             QueryAnswer::Audit(audit::log_page_before(state, definitions, org, *before, *limit)?)
         }
         Query::FilesInUse { files } => QueryAnswer::FilesInUse(retention::files_in_use(state, files)?),
-        Query::Inbox(query) => QueryAnswer::Inbox(inbox::inbox(state, definitions, query)?),
+        Query::Inbox { query } => QueryAnswer::Inbox(inbox::inbox(state, definitions, query)?),
         Query::ClosedItem { org, item } => QueryAnswer::ClosedItem(read::closed_item(state, definitions, org, *item)?),
         Query::FileInfo { org, files } => QueryAnswer::FileInfo(file_infos(state, org, files)?),
         Query::ExpiredRuns { rules, at } => QueryAnswer::ExpiredRuns(retention::expired_runs(state, rules, *at)?),
-        Query::Starters { org, runs } => QueryAnswer::Starters(read::starters(state, org, runs)?),
         Query::Reports { org, run } => QueryAnswer::Reports(reports::of_run(state, definitions, org, *run)?),
-        Query::Questions(caller) => QueryAnswer::Runs(follow_up::with_questions(state, definitions, caller, at)?),
+        Query::Questions { caller } => QueryAnswer::Runs(follow_up::with_questions(state, definitions, caller, at)?),
         Query::StepCases { org, run, step } => {
             QueryAnswer::StepCases(super::backtest::cases::of_step(state, definitions, (org, *run), step)?)
         }
@@ -139,7 +138,7 @@ pub(super) fn answer_within(
         Query::Actions { org, of, bytes_max } => {
             QueryAnswer::Actions(super::actions::view::of_runs(state, definitions, at, org, of, *bytes_max)?)
         }
-        Query::Counters(query) => QueryAnswer::Counters(super::limits::answer(state, definitions, at, query)?),
+        Query::Counters { query } => QueryAnswer::Counters(super::limits::answer(state, definitions, at, query)?),
         Query::Calls { org, filter, after, limit } => {
             QueryAnswer::Calls(super::call_index::page::page(state, org, sight, filter, *after, *limit)?)
         }
@@ -154,10 +153,8 @@ pub(super) fn answer_within(
             let search = Search::new(search, *version).with_refused_call();
             QueryAnswer::RunCount(search::count(state, (org, sight), search)?)
         }
-        Query::Figures(scope) => QueryAnswer::Figures(figures::query::counts(state, definitions, scope)?),
-        Query::FigureRuns { scope, counters, after, limit } => {
-            let filter = FigureFilter { counters: [(scope.version, counters.clone())].into(), is_overdue: false };
-            QueryAnswer::Runs(figures::query::runs_page(state, definitions, (scope, &filter), (*after, *limit), at)?)
+        Query::Unused22 {} | Query::Unused24 {} | Query::Unused25 {} => {
+            return Err(Fatal("an unused query".to_owned()));
         }
         Query::ProcessFigures { scope, oldest } => {
             QueryAnswer::ProcessFigures(figures::query::process_counts(state, definitions, scope, *oldest, at)?)

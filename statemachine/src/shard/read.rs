@@ -16,6 +16,7 @@ use super::storage::definitions::Definitions;
 use super::storage::keys::{Key, Tag};
 use super::storage::ranges::timer_range;
 use super::view;
+use crate::replay;
 use crate::store::{Fatal, Read};
 
 pub use super::lists::list::{run_inputs, runs_page};
@@ -99,15 +100,6 @@ pub fn run_summary(store: &dyn Read, org: &str, run: RunId) -> Result<Option<Run
     Ok(found.map(|h| RunSummary { process: h.process, version: h.version, revision: h.revision, ended: h.ended }))
 }
 
-/// The identity id of the starter of each of these runs that the shard has.
-pub fn starters(store: &dyn Read, org: &str, runs: &[RunId]) -> Result<Vec<(RunId, String)>, Fatal> {
-    let mut starters = Vec::new();
-    for run in runs {
-        starters.extend(head(store, org, *run)?.map(|head| (*run, head.started_by)));
-    }
-    Ok(starters)
-}
-
 /// Whether a timer is due at `at`: of this run, or of any run in the shard.
 pub fn is_timer_due(store: &dyn Read, run: Option<RunId>, at: Timestamp) -> Result<bool, Fatal> {
     match run {
@@ -123,8 +115,8 @@ pub fn next_tick(store: &dyn Read) -> Result<Option<Timestamp>, Fatal> {
     let first = first.into_iter().collect::<Result<Vec<_>, Fatal>>()?;
     let at = |(key, _): (Vec<u8>, _)| tick_at(&key).ok_or_else(|| Fatal("a timer row without a timer key".to_owned()));
     let times = first.into_iter().flatten().map(at).collect::<Result<Vec<_>, Fatal>>()?;
-    let is_indexing = super::lists::reindex::is_running(store)?
-        || super::tools::backfill::is_running(store)?
+    let is_indexing = replay::reindex::is_running(store)?
+        || replay::backfill::is_running(store)?
         || readers::has_backfill(store)?
         || super::gate_review::is_running(store)?;
     let at_once = if is_indexing { Some(clock(store)?) } else { None };

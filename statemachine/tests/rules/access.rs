@@ -1,5 +1,6 @@
 //! Starters, owners, agents of steps and restricted runs (ACCESS).
 
+use quorate_statemachine::replay;
 use std::cell::Cell;
 use std::collections::BTreeSet;
 
@@ -16,7 +17,7 @@ use quorate_statemachine::shard::access::query::lacks_reader;
 use quorate_statemachine::shard::access::{is_restricted, may_read, readers};
 use quorate_statemachine::shard::keys::{Facet, Key};
 use quorate_statemachine::shard::verify::verify;
-use quorate_statemachine::shard::{claimable, raise_feature_level, read};
+use quorate_statemachine::shard::{claimable, read};
 use quorate_statemachine::store::{MemoryStore, Overlay, Read, Store};
 
 use crate::inbox::CountingStore;
@@ -46,7 +47,7 @@ fn restricted() -> Access {
 /// The bindings are those of `leave`. The process `open` has the same steps.
 fn world(access: Access) -> World {
     let mut w = World::new(&["leave", "open"].map(|name| steps(name, ["check", "pay"])));
-    raise_feature_level(&mut w.store, FeatureLevels::BINDINGS).unwrap();
+    replay::raise_shard(&mut w.store, replay::FOUR_EYES.level()).unwrap();
     bind(&mut w, access);
     w
 }

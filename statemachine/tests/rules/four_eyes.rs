@@ -2,6 +2,7 @@
 
 mod second_person;
 
+use quorate_statemachine::replay;
 use agentprocess::time::{Span, Timestamp};
 use agentprocess::{Assignee, DataPath, FieldType, Target};
 use quorate_proto::bindings::{Exclusion, InstallRules, RunRules};
@@ -9,7 +10,7 @@ use quorate_proto::shard::{Action, Decide, Decision, ShardCommand};
 use quorate_proto::{
     Assigned, Caller, Code, Grant, InboxQuery, Outcome, PageSize, Reassign, RunId, StuckCause, StuckList, WorkItemId,
 };
-use quorate_statemachine::shard::{has_items, inbox, raise_feature_level, read, stuck, verify};
+use quorate_statemachine::shard::{has_items, inbox, read, stuck, verify};
 use quorate_statemachine::store::Read as _;
 
 use crate::support::process::{approve, approve_to, finish, one, parallel, process, role, task, with_check};
@@ -27,7 +28,7 @@ fn world_at(level: u32) -> World {
         process("typed", &[("manager", FieldType::Person)], vec![approve("a", manager, 1, None), end()]),
         process("task", &[], vec![with_check(task("a", group(), one(1)), false), end()]),
     ]);
-    raise_feature_level(&mut w.store, level).unwrap();
+    replay::raise_shard(&mut w.store, level).unwrap();
     w
 }
 

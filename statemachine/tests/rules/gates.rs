@@ -1,5 +1,6 @@
 //! Nobody gets around an approval (GATES).
 
+use quorate_statemachine::replay;
 use agentprocess::{FieldType, Process, Target};
 use quorate_proto::bindings::{Exclusion, InstallRules, Principal, RunRules};
 use quorate_proto::condition::Condition;
@@ -7,7 +8,7 @@ use quorate_proto::controls::{Gates, InvolvedPeople, Need};
 use quorate_proto::shard::{Action, Decision, ShardCommand};
 use quorate_proto::{Assigned, Caller, Code, FeatureLevels, Grant, Outcome, RunId, StuckCause, StuckList};
 use quorate_statemachine::gates::{prove, unchecked_routes};
-use quorate_statemachine::shard::{raise_feature_level, read, stuck, verify};
+use quorate_statemachine::shard::{read, stuck, verify};
 
 use crate::support::process::{self, approve, choice, finish, minutes, object, one, process, role, task, wait_for};
 use crate::support::{World, agent, approved, good, person, refused, rejected, submission, token};
@@ -33,7 +34,7 @@ fn gate(step: &str, needs: &[&str]) -> Gates {
 
 pub fn world(process: &Process, gates: Gates) -> World {
     let mut w = World::new(std::slice::from_ref(process));
-    raise_feature_level(&mut w.store, FeatureLevels::CONTROLS).unwrap();
+    replay::raise_shard(&mut w.store, replay::WIDE_FOUR_EYES.level()).unwrap();
     bind(&mut w, |rules| rules.controls.gates = gates);
     w
 }
@@ -251,10 +252,10 @@ fn an_approval_stays_stuck_with_the_excluded_requester_and_the_owners_are_told()
 fn from_level_5_a_tick_reviews_fewer_runs_and_fires_fewer_timers_if_gates_are_costly() {
     let need = format!(r#"{{"needs":"release","if":{{"inputs.n":{{"one_of":{:?}}}}}}}"#, [1; 100]);
     let steps = vec![process::wait("wait", minutes(1), Target::Step(1)), finish("paid", "paid")];
-    for (level, expected) in [(FeatureLevels::CONTROLS, [5, 5, 5]), (FeatureLevels::GATE_COSTS, [2, 4, 5])] {
+    for (level, expected) in [(replay::WIDE_FOUR_EYES.level(), [5, 5, 5]), (replay::GATE_COSTS.level(), [2, 4, 5])] {
         for gated in ["wait", "paid"] {
             let mut w = world(&process("p", &[], steps.clone()), Gates::new());
-            raise_feature_level(&mut w.store, level).unwrap();
+            replay::raise_shard(&mut w.store, level).unwrap();
             for _ in 0..5 {
                 w.start(&member("mira"), "p", "{}").unwrap();
             }

@@ -1,5 +1,6 @@
 //! Reassignment (ITEM-REASSIGN), deputies, and what the requester of a run can do and is told.
 
+use quorate_statemachine::replay;
 use agentprocess::Assignee;
 use agentprocess::time::Span;
 use quorate_proto::shard::{Action, ShardCommand};
@@ -8,7 +9,7 @@ use quorate_proto::{
 };
 use quorate_statemachine::shard::backlog::Backlogs;
 use quorate_statemachine::shard::verify::verify;
-use quorate_statemachine::shard::{audit, raise_feature_level, read, stuck};
+use quorate_statemachine::shard::{audit, read, stuck};
 use quorate_statemachine::store::Read as _;
 
 use crate::support::process::{approve, finish, process, role};
@@ -30,7 +31,7 @@ fn world() -> World {
         process("p", &[], by_group),
         process("own", &[], vec![own("r", 1), own("s", 2), finish("done", "ok")]),
     ]);
-    raise_feature_level(&mut w.store, 2).unwrap();
+    replay::raise_shard(&mut w.store, 2).unwrap();
     w
 }
 

@@ -1,12 +1,13 @@
 //! The search finds text as people type it, also in runs of feature level 1.
 
+use quorate_statemachine::replay;
 use agentprocess::FieldType;
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::shard::{Action, ShardCommand};
 use quorate_proto::{Command, Entry, FeatureLevels, InboxQuery, Reply, RunId, RunSearch};
 use quorate_statemachine::shard::inbox::inbox;
 use quorate_statemachine::shard::read::next_tick;
-use quorate_statemachine::shard::reindex::{self, RUNS_PER_TICK};
+use quorate_statemachine::replay::reindex::{self, RUNS_PER_TICK};
 use quorate_statemachine::shard::search::search_page;
 
 use crate::support::process::{approve, finish, minutes, process, role};
@@ -25,7 +26,7 @@ fn start(w: &mut World, vendor: &str) -> RunId {
 /// A tick of the new level. Returns whether the shard needs another one.
 fn tick(w: &mut World) -> bool {
     let command = Command::Shard(ShardCommand::Tick { run: None });
-    let entry = Entry { level: FeatureLevels::SEARCH_TERMS, at: w.at, origin: 1, command };
+    let entry = Entry { level: replay::SEARCH_TERMS.level(), at: w.at, origin: 1, command };
     w.machine.apply(&mut w.store, &entry).unwrap() == Ok(Reply::Ticked { more: true })
 }
 
@@ -80,13 +81,13 @@ fn old_runs_are_indexed_in_parts_and_found_meanwhile() {
     for _ in 0..count {
         start(&mut w, "Krüger");
     }
-    assert!(reindex::needs_entry(&w.store).unwrap() && found(&w, "kruger").is_empty());
+    assert!(found(&w, "kruger").is_empty());
     for _ in 0..2 {
         assert!(tick(&mut w));
         assert!(next_tick(&w.store).unwrap().is_some_and(|next| next <= w.at));
         assert_eq!(found(&w, "krüger").len(), count);
     }
-    assert!(!tick(&mut w) && reindex::is_complete(&w.store).unwrap());
+    assert!(!tick(&mut w) && !reindex::is_running(&w.store).unwrap());
     assert_eq!(found(&w, "kruger").len(), count);
 }
 

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use agentprocess::json::Value;
-use quorate_proto::FeatureLevels;
 use quorate_proto::actions::ActionRule;
 use quorate_proto::checks::Check;
 use quorate_proto::condition::Relation;
+use quorate_proto::reading::ReadingRules;
 use quorate_proto::views::RecordedRule;
 use quorate_statemachine::shard::actions::secrets::overlaps;
 use serde::Serialize;
@@ -95,7 +95,7 @@ fn judge_action(consent: &CallApprovals, recorded: &RecordedRule, summed: &[&Val
             let is_masked = consent.secrets.iter().any(|pointer| overlaps(&check.pointer, pointer));
             if summed.is_empty() || is_masked || check.path().is_some() {
                 verdict = Verdict::LacksData;
-            } else if !passes(&rule, level_of(recorded, &rule), check, summed) {
+            } else if !passes(&rule, reading_rules(recorded, &rule), check, summed) {
                 return Err(Breach::AboveThreshold { approval: tier.approval.clone() });
             }
         }
@@ -103,13 +103,13 @@ fn judge_action(consent: &CallApprovals, recorded: &RecordedRule, summed: &[&Val
     Ok(verdict)
 }
 
-/// The feature level at which the server has read the arguments. Entries from before level 6 do not name it.
-fn level_of(recorded: &RecordedRule, rule: &ActionRule) -> u32 {
-    if recorded.level.is_present() || rule.amount.is_some() { FeatureLevels::MONEY } else { FeatureLevels::ACTIONS }
+/// How the server has read the arguments. Entries of releases up to 0.4.0 name no level.
+fn reading_rules(recorded: &RecordedRule, rule: &ActionRule) -> ReadingRules {
+    if recorded.level.is_present() || rule.amount.is_some() { ReadingRules::Declared } else { ReadingRules::Literal }
 }
 
-fn passes(rule: &ActionRule, level: u32, check: &Check, summed: &[&Value]) -> bool {
-    let reading = rule.reading(&check.pointer, level);
+fn passes(rule: &ActionRule, rules: ReadingRules, check: &Check, summed: &[&Value]) -> bool {
+    let reading = rule.reading(&check.pointer, rules);
     let findings = if matches!(check.relation, Relation::Above | Relation::AtLeast) {
         reading.judge_sums(check, Some(&check.operand), summed)
     } else {

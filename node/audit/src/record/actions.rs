@@ -11,6 +11,7 @@ use agentprocess::json::{self, Value, canonical};
 use quorate_proto::actions::{ActionRule, Reference};
 use quorate_proto::checks::Check;
 use quorate_proto::condition::{Relation, at};
+use quorate_proto::reading::ReadingRules;
 use quorate_proto::tiers::Tier;
 use quorate_proto::tools::{CallAnswer, CallOutcome};
 use quorate_proto::views::{CallEvent, EventKind, RecordedRule};
@@ -64,8 +65,8 @@ impl Action {
 /// The arguments that a rule judges: those of one tool in one step.
 struct JudgedArguments<'a> {
     rule: ActionRule,
-    /// The feature level by which the shard has read them.
-    level: u32,
+    /// How the shard has read them.
+    reading_rules: ReadingRules,
     queued: Vec<&'a Value>,
     /// The values that are summed, including those of calls that the step began before a rework.
     summed: Vec<&'a Value>,
@@ -286,10 +287,10 @@ impl Actions {
 
     fn judged(&self, own: &Action, queue: &[u64], rule: &RecordedRule) -> Option<JudgedArguments<'_>> {
         let queue: BTreeSet<_> = queue.iter().collect();
-        let level = u32::try_from(rule.level.get().unwrap_or(0)).ok()?;
+        let reading_rules = if rule.level.is_present() { ReadingRules::Declared } else { ReadingRules::Literal };
         let mut judged = JudgedArguments {
             rule: ActionRule::from_record(&rule.bound)?,
-            level,
+            reading_rules,
             queued: Vec::new(),
             summed: Vec::new(),
             secrets: self.secrets.get(&own.tool),
@@ -323,7 +324,7 @@ impl JudgedArguments<'_> {
 
     fn all_give(&self, expected: bool, check: &Check, is_summed: bool, run: &RunData) -> bool {
         let operand = check.path().map_or(Some(&check.operand), |path| run.value(path));
-        let reading = self.rule.reading(&check.pointer, self.level);
+        let reading = self.rule.reading(&check.pointer, self.reading_rules);
         let findings = if is_summed {
             reading.judge_sums(check, operand, &self.summed)
         } else {

@@ -200,12 +200,7 @@ async fn remove(client: &Client, node: u64, yes: bool, is_final: bool) -> anyhow
     let rejoins = status.nodes.iter().find(|status| status.node == node).and_then(|status| status.rejoins);
     if !is_final && rejoins != Some(false) {
         let has = if rejoins.is_some() { "has" } else { "may have" };
-        let level = status.feature_level.map_or(0, |status| status.level);
-        let advice = if level >= quorate_proto::FeatureLevels::FINAL_REMOVAL {
-            suggest(format!("cluster remove {node} --final"))
-        } else {
-            "restart it without that setting".to_owned()
-        };
+        let advice = suggest(format!("cluster remove {node} --final"));
         eprintln!(
             "warning: node {node} {has} the setting cluster.rejoin, with which it joins again under a new number once its replicas have \
              moved. To keep it out: {advice}"

@@ -5,8 +5,6 @@ use clap::Args;
 use quorate_model::admin::{DeletionStatus, ReleaseRequest, RestoreStatus, SkipRequest, UndoneEntry};
 use quorate_proto::FeatureLevels;
 use quorate_proto::stores::WAIVER_RISK;
-use quorate_service::backup::unknown_writes;
-use quorate_service::operations::unknown_announcements;
 use quorate_statemachine::undone::{UndoneKind, UndoneList};
 use reqwest::Method;
 
@@ -175,16 +173,12 @@ pub fn print_summary(list: &UndoneList) {
         }
     }
     if list.waiting_runs > 0 {
-        let has_table = list.feature_level >= FeatureLevels::CONFIRMATIONS;
-        let command = if has_table { "runs restored" } else { "runs escalations" };
-        println!("Runs that write nothing until an owner confirms them: {}. See quorate {command}.", list.waiting_runs);
+        println!(
+            "Runs that write nothing until an owner confirms them: {}. See quorate runs restored.",
+            list.waiting_runs
+        );
     }
-    let unknown = unknown_writes(list.feature_level);
-    let waits = if unknown.is_some() { " and deletion" } else { ", deletion and steps with writing tools" };
     println!(
-        "The cluster starts in maintenance mode: schedules, messages{waits} wait. Start the node, and then run: quorate cluster finish-restore"
+        "The cluster starts in maintenance mode: schedules, messages, deletion and steps with writing tools wait. Start the node, and then run: quorate cluster finish-restore"
     );
-    if let Some(warning) = unknown.or(unknown_announcements(list.feature_level)) {
-        println!("{warning}");
-    }
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use agentprocess::time::{Span, Timestamp};
-use quorate_proto::{FeatureLevels, GroupId, Release};
+use quorate_proto::{GroupId, Release};
 use quorate_raft::raft::{MemberChange, ReplicaStats};
 
 use super::fitness::{Candidacy, UnfitReasons, candidacy};
@@ -112,8 +112,7 @@ impl Observations {
         let Self { topology, releases, .. } = self;
         let nodes = topology.zones();
         let all_serve = topology.drained.is_empty() && nodes.keys().all(|node| releases.contains_key(node));
-        // Before that level, the initial shards would still be on the path of all writes.
-        let may_add = self.adds_shards && all_serve && topology.feature_level >= FeatureLevels::MOVING_HOMES;
+        let may_add = self.adds_shards && all_serve;
         let missing = topology.shards?..u16::try_from(nodes.len()).ok()?;
         (may_add && !missing.is_empty() && topology.is_placement_optimal()).then_some(missing)
     }
@@ -212,6 +211,7 @@ pub fn decide(observed: &Observations) -> Vec<Action> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_proto::FeatureLevels;
     use quorate_proto::catalog::Node;
     use quorate_statemachine::catalog::read::{DrainRow, NodeRow};
 
@@ -448,9 +448,9 @@ mod tests {
     fn each_node_gets_a_shard() {
         let added = |change: fn(&mut Observations)| {
             let mut observed = leading(observed(&[1, 2, 3], &[1, 2, 3]), 0);
-            let release = Release { levels: FeatureLevels::SUPPORTED, since: Timestamp(0) };
+            let release = Release { levels: FeatureLevels::SERVED, since: Timestamp(0) };
             observed.releases = (1..=3).map(|node| (node, release)).collect();
-            (observed.adds_shards, observed.topology.feature_level) = (true, FeatureLevels::MOVING_HOMES);
+            (observed.adds_shards, observed.topology.feature_level) = (true, FeatureLevels::SERVED.newest);
             change(&mut observed);
             decide(&observed).into_iter().find(|action| matches!(action, Action::AddShards(_)))
         };
@@ -467,7 +467,6 @@ mod tests {
         );
         assert_eq!(added(|observed| observed.topology.shards = Some(3)), None);
         assert_eq!(added(|observed| observed.adds_shards = false), None);
-        assert_eq!(added(|observed| observed.topology.feature_level = 1), None);
         assert_eq!(added(|observed| observed.groups[0].leads = false), None);
         assert_eq!(added(|observed| observed.releases.retain(|node, _| *node != 3)), None, "node 3 is away");
     }

@@ -145,7 +145,7 @@ pub async fn create_new_cluster(
     flush(engine.as_ref()).await?;
 
     let (mut node, mut groups) = (identity.node, start_alone(own, identity.node).await?);
-    let known = nodes(&groups.state(GroupId::Catalog).await.map_err(|e| anyhow!(e.0))?)?;
+    let known = nodes(&groups.state_at_any_level(GroupId::Catalog).await.map_err(|e| anyhow!(e.0))?)?;
     if let Some((_, row)) = known.into_iter().find(|(number, row)| *number == node && row.removed) {
         node = take_new_number(own, &groups, row.node).await?;
         groups = start_alone(own, node).await?;
@@ -154,7 +154,7 @@ pub async fn create_new_cluster(
     remove_other_nodes(&groups, report).await?;
     // The caller continues with the states, so they must have all entries.
     for shard in groups.shards().groups() {
-        groups.state(shard).await.map_err(|e| anyhow!(e.0))?;
+        groups.state_at_any_level(shard).await.map_err(|e| anyhow!(e.0))?;
     }
     groups.shutdown().await;
     Ok(node)
@@ -176,7 +176,7 @@ async fn take_new_number(own: &StoppedNode, groups: &RaftGroups, old: Node) -> a
     groups.stop_groups().await;
     let (engine, mut batch) = (own.engine.as_ref(), Batch::default());
     raft::force_single_voter(&own.engine, node, all, &mut batch).await?;
-    let store = StoreInfo::read(engine, FeatureLevels::SUPPORTED)?.context("the data folder is empty")?;
+    let store = StoreInfo::read(engine, FeatureLevels::SERVED)?.context("the data folder is empty")?;
     StoreInfo { node, ..store }.put(&mut batch);
     bootstrap::renumber(engine, node, new, &mut batch)?;
     engine.write(batch)?;
@@ -186,7 +186,7 @@ async fn take_new_number(own: &StoppedNode, groups: &RaftGroups, old: Node) -> a
 
 async fn remove_other_nodes(groups: &RaftGroups, report: impl Fn(String)) -> anyhow::Result<()> {
     let own = groups.node();
-    let catalog = groups.state(GroupId::Catalog).await.map_err(|e| anyhow!(e.0))?;
+    let catalog = groups.state_at_any_level(GroupId::Catalog).await.map_err(|e| anyhow!(e.0))?;
     let (nodes, drained, placement) = (nodes(&catalog)?, drained(&catalog)?, placement(&catalog)?);
     // First, because the catalog refuses to remove the last node that is not drained.
     if drained.contains_key(&own) {

@@ -107,15 +107,37 @@ impl LocalNode {
         }
         // One of the two may have been away when the level was raised.
         let level = self.feature_level.load(Ordering::Relaxed).max(hello.feature_level);
-        self.release.levels.check(level, &format!("node {}", self.number))?;
-        release(&hello).levels.check(level, &format!("node {}", hello.node))?;
+        check_levels(
+            level,
+            (self.release.levels, &format!("node {}", self.number)),
+            (release(&hello).levels, &format!("node {}", hello.node)),
+        )?;
         Ok(hello)
     }
 
     /// Refuses a new node that does not support the feature level of the cluster.
     pub(super) fn check_new_node(&self, levels: Option<peers::FeatureLevels>) -> Result<(), String> {
-        decode_levels(levels).check(self.feature_level.load(Ordering::Relaxed), "the new node")
+        let own = (self.release.levels, &*format!("node {}", self.number));
+        check_levels(self.feature_level.load(Ordering::Relaxed), own, (decode_levels(levels), "the new node"))
     }
+}
+
+/// Checks that two nodes, each with the levels of its release and its name, can work together in a cluster that uses `level`.
+fn check_levels(level: u32, one: (FeatureLevels, &str), other: (FeatureLevels, &str)) -> Result<(), String> {
+    let [(older, older_node), (newer, newer_node)] =
+        if one.0.oldest <= other.0.oldest { [one, other] } else { [other, one] };
+    let floor = newer.oldest;
+    // Nodes with the same floor raise the cluster to it together.
+    let is_raised = level >= floor || older.oldest == floor;
+    if older.newest < floor || !is_raised {
+        return Err(format!(
+            "the release on {newer_node} needs feature level {floor}, but the cluster uses level {level}, and the release on {older_node} \
+             supports {older}. Either upgrade node by node through each release in between, and wait each time until the cluster uses \
+             its level. Or stop all nodes, and start all with the newer release"
+        ));
+    }
+    older.check_data(level, older_node)?;
+    newer.check_data(level, newer_node)
 }
 
 /// The release of the node that sent this hello.
@@ -123,7 +145,7 @@ pub(super) fn release(hello: &Hello) -> Release {
     Release { levels: decode_levels(hello.levels), since: Timestamp(hello.release_since_ms) }
 }
 
-/// The build of the node that sent this hello. Nodes of version 0.1.0 do not send it.
+/// The build of the node that sent this hello, if it names one.
 pub(super) fn build(hello: &Hello) -> Option<Build> {
     let printable = |text: &str| text.chars().filter(char::is_ascii_graphic).take(BUILD_CHARS_MAX).collect();
     (!hello.version.is_empty()).then(|| Build { version: printable(&hello.version), commit: printable(&hello.commit) })
@@ -195,16 +217,22 @@ mod tests {
         assert_eq!(long.unwrap().commit, "a".repeat(64));
     }
 
-    /// Node 1 and node 2: the oldest and newest level that they support, and the level of the cluster that they know.
+    /// Node 1 and node 2: the oldest and newest level that they serve, and the level of the cluster that they know.
     #[test]
     fn both_nodes_must_support_the_feature_level_of_the_cluster() {
-        let newer = |node| Some(format!("supports only level 1; install a newer release on node {node}"));
-        for (one, two, expected) in [
-            ((1, 2, 1), (1, 1, 1), None),
-            ((1, 2, 2), (1, 1, 1), newer(2)),
-            ((1, 1, 1), (1, 2, 2), newer(1)),
-            ((2, 3, 2), (3, 4, 3), None),
-            ((1, 1, 1), (2, 3, 1), Some("supports only levels 2 to 3; install an older release on node 2".to_owned())),
+        const BOTH_WAYS: &str = "Either upgrade node by node through each release in between, and wait each time until the cluster \
+                                 uses its level. Or stop all nodes, and start all with the newer release";
+        for (what, one, two, expected) in [
+            ("a rolling upgrade", (7, 8, 7), (1, 7, 7), None),
+            ("a new node of the previous release", (7, 8, 7), (1, 7, 1), None),
+            ("both upgraded from old data", (7, 8, 5), (7, 8, 4), None),
+            ("one of them raised", (7, 8, 7), (7, 8, 4), None),
+            ("too late to go back", (7, 8, 8), (1, 7, 7), Some("install a newer release on node 2")),
+            ("the same in the other order", (1, 7, 7), (7, 8, 8), Some("install a newer release on node 1")),
+            ("a skipped release", (7, 8, 6), (1, 6, 6), Some(BOTH_WAYS)),
+            ("a node that was left behind", (7, 8, 7), (1, 6, 6), Some(BOTH_WAYS)),
+            ("the previous release before its raise", (7, 8, 6), (1, 7, 6), Some(BOTH_WAYS)),
+            ("the next release before our raise", (7, 8, 7), (8, 9, 7), Some(BOTH_WAYS)),
         ] {
             let node = |number, (oldest, newest, level)| LocalNode {
                 release: release(oldest, newest),
@@ -217,15 +245,15 @@ mod tests {
                 two.check_hello(Some(one.hello(2, &no_tls())), None, &no_tls()),
             ] {
                 let error = result.err();
+                assert_eq!(error.is_some(), expected.is_some(), "{what}: {error:?}");
                 assert!(
-                    error.as_deref().unwrap_or_default().ends_with(expected.as_deref().unwrap_or_default()),
-                    "{error:?}"
+                    error.as_deref().unwrap_or_default().ends_with(expected.unwrap_or_default()),
+                    "{what}: {error:?}"
                 );
-                assert_eq!(error.is_some(), expected.is_some());
             }
         }
         let joins = |oldest, newest| local_node(1).check_new_node(Some(peers::FeatureLevels { oldest, newest }));
         assert_eq!(joins(1, 2), Ok(()));
-        assert!(joins(2, 2).is_err_and(|error| error.ends_with("install an older release on the new node")));
+        assert!(joins(2, 2).is_err_and(|error| error.starts_with("the release on the new node needs feature level 2")));
     }
 }

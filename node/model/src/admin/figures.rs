@@ -111,7 +111,7 @@ pub struct VersionFigures {
 }
 
 /// The runs that are open now, whenever they started.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct OpenWorkFigures {
     /// Runs with a step whose due time has passed.

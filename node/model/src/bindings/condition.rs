@@ -205,10 +205,6 @@ pub fn typed_value(typed: &str, relation: Relation, kind: FieldType, unit: Optio
     }
 }
 
-pub(super) fn needs_outcomes(condition: &Condition) -> bool {
-    condition.0.iter().any(|part| matches!(part.relation, Relation::Exists | Relation::Contains))
-}
-
 pub(super) fn field(path: &str) -> &str {
     split_path(path).map_or(path, |(_, field)| field)
 }

@@ -50,7 +50,6 @@ pub use gates::{map_notes, refuses_new_version, unchecked_routes};
 pub use order::{stricter, weaker_rules};
 pub use outbound::host_of;
 use reader::{Node, Reader};
-pub use sections::needs_outcomes;
 pub use versions::changed_steps;
 pub use writing_tools::{WritingTool, WritingTools, unapproved_writes};
 

@@ -142,16 +142,3 @@ pub(super) fn restrict(own: &mut BindingsFile, limit: &BindingsFile, weaker: &mu
     inputs::compare(key.as_deref(), files, allowed, weaker);
     protection::compare_strictness(controls, weaker);
 }
-
-/// Whether nodes below feature level 5 could not read them.
-pub fn needs_outcomes(Bindings { rules, schedules: _, inbound }: &Bindings) -> bool {
-    let gates = rules.controls.gates.values().flatten().map(|need| &need.condition);
-    let filters = inbound.values().map(|webhook| &webhook.options.filter);
-    let mut named = rules.access.principals().chain(rules.controls.senders.values().flatten());
-    rules.second_person
-        || named.any(|principal| matches!(principal, quorate_proto::bindings::Principal::Through(..)))
-        || !rules.receipt_tools.is_empty()
-        || rules.controls.tools.steps.values().flatten().any(|(_, rule)| rule.effect != EffectRule::default())
-        || inbound.values().any(|webhook| webhook.modes != InboundModes::default())
-        || gates.chain(filters).any(condition::needs_outcomes)
-}

@@ -21,12 +21,11 @@ use crate::sentence::title;
 /// The quantile of the normal distribution for 95 % confidence.
 const Z: f64 = 1.959_964;
 
-/// `open` is `None` before feature level 3.
 pub fn report(
     versions: &Versions,
     scope: &FigureScope,
     counts: BTreeMap<u32, FigureCounts>,
-    open: Option<&OpenWork>,
+    open: &OpenWork,
     missing_shards: Vec<u16>,
 ) -> ProcessFigures {
     let by_version = counts.iter().map(|(version, counts)| VersionFigures {
@@ -48,10 +47,8 @@ pub fn report(
     let checks = numbered()
         .map(|(position, step)| check_figures(total, position, step, &defined))
         .filter(|check| check.cases > 0 || newest(&check.step).is_some_and(has_advisory_check));
-    // Before feature level 3, only some shards send them.
-    let day_durations = counts.days.iter().filter(|_| open.is_some());
     let day_durations =
-        day_durations.filter_map(|(day, tally)| Some((date(*day), percentiles(tally, Counter::Duration)?)));
+        counts.days.iter().filter_map(|(day, tally)| Some((date(*day), percentiles(tally, Counter::Duration)?)));
     ProcessFigures {
         process: scope.process.clone(),
         version: scope.version,
@@ -68,7 +65,7 @@ pub fn report(
         days: counts.days.iter().map(|(day, tally)| (date(*day), run_counts(tally))).collect(),
         day_durations: day_durations.collect(),
         most_waiting: most_waiting(&steps),
-        open_work: open.map(|open| OpenWorkFigures { overdue_runs: open.overdue_runs, truncated: open.is_cut }),
+        open_work: Some(OpenWorkFigures { overdue_runs: open.overdue_runs, truncated: open.is_cut }),
         steps,
         currency: None,
         time_zone: None,
@@ -165,7 +162,7 @@ fn open_figures(attempts: &OpenAttempts) -> Option<OpenStepFigures> {
     })
 }
 
-fn step_figures(tally: &Tally, position: u32, step: &Step, all_ms: u64, open: Option<&OpenWork>) -> StepFigures {
+fn step_figures(tally: &Tally, position: u32, step: &Step, all_ms: u64, open: &OpenWork) -> StepFigures {
     let count = |counter| value(tally, &Counter::Step(position, counter));
     let (reached, completed) = (count(StepCounter::Reached), count(StepCounter::Completed));
     let (rejected, repeated) = (count(StepCounter::Rejected), count(StepCounter::Repeated));
@@ -174,7 +171,7 @@ fn step_figures(tally: &Tally, position: u32, step: &Step, all_ms: u64, open: Op
         id: step.id.clone(),
         kind: step.kind_name().to_owned(),
         now: count(StepCounter::Open),
-        open: open.and_then(|open| open_figures(open.steps.get(&step.id)?)),
+        open: open.steps.get(&step.id).and_then(open_figures),
         reached,
         completed,
         rejected,

@@ -45,15 +45,8 @@ pub fn headlines(figures: &ProcessFigures) -> [Headline; 4] {
 /// What the figures leave out although all shards have answered.
 pub fn limits(figures: &ProcessFigures) -> Vec<String> {
     let mut limits = Vec::new();
-    match figures.open_work {
-        None => limits.push(
-            "Until the cluster uses feature level 3, analytics cover one version, without the age of open work."
-                .to_owned(),
-        ),
-        Some(_) if figures.all_versions && figures.oldest_version() > 1 => {
-            limits.push(format!("Only the latest {VERSIONS_MAX} versions count together."));
-        }
-        Some(_) => {}
+    if figures.all_versions && figures.oldest_version() > 1 {
+        limits.push(format!("Only the latest {VERSIONS_MAX} versions count together."));
     }
     if is_truncated(figures) {
         let measured: u64 = figures.steps.iter().filter_map(|step| step.open).map(|open| open.measured).sum();
@@ -87,9 +80,7 @@ fn most_waiting(figures: &ProcessFigures) -> Headline {
 
 fn overdue(figures: &ProcessFigures) -> Headline {
     let label = "Overdue now";
-    let Some(open) = figures.open_work else {
-        return Headline::without_runs(label, "Unknown", "Needs feature level 3");
-    };
+    let open = figures.open_work.unwrap_or_default();
     let runs = quantity(open.overdue_runs, "run");
     let is_truncated = is_truncated(figures);
     let detail =

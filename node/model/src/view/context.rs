@@ -52,7 +52,7 @@ pub struct RunContext {
     pub is_held_call: bool,
     #[serde(default, skip_serializing_if = "Titles::is_empty")]
     pub titles: Titles,
-    /// What the reader can answer, by the id of each open work item. A server of 0.4.0 sends none.
+    /// What the reader can answer, by the id of each open work item.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub offers: BTreeMap<String, Offer>,
     /// The names of the inputs and of each step's outputs in the order of the process, by `inputs` or `steps.ID`.

@@ -51,12 +51,12 @@ impl RunView {
     }
 }
 
-/// What the reader can answer. `offers` are those of the run's view, which a node of 0.4.0 lacks.
+/// What the reader can answer. `offers` are those of the run's view. Without one, it is the decisions that the protocol lists.
 pub fn offer_of(item: &WorkItem, offers: &BTreeMap<String, Offer>) -> Offer {
-    offers.get(&item.id).cloned().unwrap_or_else(|| {
-        let escalation = item.escalation.as_ref().filter(|it| it.by == "server" && it.candidate.is_none());
-        offers::of_earlier_release(&item.decide.decisions, escalation.map(|it| it.note.as_str()))
-    })
+    offers
+        .get(&item.id)
+        .cloned()
+        .unwrap_or_else(|| Offer { answers: item.decide.decisions.clone(), ..Offer::default() })
 }
 
 pub fn with_text_of_author(mut item: WorkItem) -> WorkItem {

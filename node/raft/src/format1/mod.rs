@@ -80,7 +80,7 @@ pub fn migrate(engine: &Arc<dyn Engine>, progress: &dyn Fn(String)) -> Result<()
     }
     convert_meta(engine.as_ref(), MetaKey::Bootstrap)?;
     let OldStore { node, shards, created, .. } = store;
-    let release = Release { levels: FeatureLevels::SUPPORTED, since: system_time() };
+    let release = Release { levels: FeatureLevels::SERVED, since: system_time() };
     let mut batch = Batch::default();
     StoreInfo { feature_level: LEVEL, release, node, shards, created }.put(&mut batch);
     Ok(engine.write(batch)?)

@@ -3,6 +3,7 @@
 use agentprocess::time::Timestamp;
 use quorate_env::engine::{Batch, Engine};
 use quorate_proto::{Attempt, Claim, ClientInfo, FileId, GroupId, Reply, Reservation, RunRevision, Usage, codec};
+use quorate_statemachine::replay;
 use quorate_statemachine::catalog;
 use quorate_statemachine::catalog::rows::AuditRow;
 use quorate_statemachine::shard::change::WriteBatch;
@@ -88,7 +89,7 @@ pub(super) fn convert(
 }
 
 fn convert_catalog_row(key: &[u8], value: Vec<u8>, new: &mut dyn Store) -> Result<(), Fatal> {
-    catalog::raise_feature_level(new, LEVEL)?;
+    replay::raise_catalog(new, LEVEL)?;
     let value = match key.first() {
         Some(b'j') => {
             let (at, by, process, action) = codec::decode_format_1(&value)?;
@@ -110,7 +111,7 @@ impl OldShard<'_> {
     /// Call it in key order: runs need their definitions, and files the request ids of their uploads.
     #[expect(clippy::wildcard_enum_match_arm, reason = "format 1 gets no new kinds of rows")]
     fn convert_row(&self, key: &[u8], value: Vec<u8>, new: &mut dyn Store) -> Result<(), Fatal> {
-        shard::raise_feature_level(new, LEVEL)?;
+        replay::raise_shard(new, LEVEL)?;
         match Key::decode(key).ok_or_else(|| Fatal("its key is unknown".to_owned()))? {
             Key::Head { run } => {
                 let (_, revision): (quorate_proto::RunId, u64) = codec::decode_first(&same_type(value)?)?;

@@ -27,11 +27,8 @@ impl RaftGroups {
         *self.authority.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(new);
     }
 
-    /// Asks the other members for their authority, and returns the answers. Empty below feature level 6.
+    /// Asks the other members for their authority, and returns the answers.
     pub async fn authorities_of_peers(&self) -> BTreeMap<u64, Authority> {
-        if self.feature_level() < FeatureLevels::STORES {
-            return BTreeMap::new();
-        }
         let mut peers: BTreeSet<_> = self.stats().iter().flat_map(ReplicaStats::members).collect();
         peers.remove(&self.context.node);
         let asked: Vec<_> = peers.into_iter().map(|node| self.authority_of(node)).collect();

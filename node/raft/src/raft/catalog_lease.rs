@@ -106,10 +106,6 @@ pub(super) fn affects_starts(command: &CatalogCommand) -> bool {
 
 impl RaftGroups {
     pub(super) async fn leased_catalog(&self) -> Result<GroupState, Unavailable> {
-        // Nodes of an older release would not wait for the lease.
-        if self.feature_level() < FeatureLevels::CATALOG_LEASES {
-            return self.state(GroupId::Catalog).await;
-        }
         if self.catalog_lease.try_use(&self.clock) {
             return self.local_state(GroupId::Catalog);
         }
@@ -141,11 +137,9 @@ impl RaftGroups {
     }
 
     async fn have_leaseholders_applied(&self, catalog: &Group, log_id: LogId) -> bool {
-        // This node first. It then knows the feature level and the members as of the entry.
-        let rows = catalog.view_with(self.context.engine.as_ref(), log_id).await;
-        let Some(level) = rows.ok().and_then(|rows| feature_level(&rows).ok()) else { return false };
-        if level.max(self.feature_level()) < FeatureLevels::CATALOG_LEASES {
-            return true;
+        // This node first. It then knows the members as of the entry.
+        if catalog.view_with(self.context.engine.as_ref(), log_id).await.is_err() {
+            return false;
         }
         let request = Request::AwaitApplied(log_id.into());
         let others = catalog.members().into_iter().filter(|node| *node != self.context.node);

@@ -46,8 +46,8 @@ impl RaftGroups {
 
     /// The details of this node, and of those among `nodes` that answer.
     pub async fn details(&self, nodes: impl IntoIterator<Item = u64>) -> BTreeMap<u64, NodeDetails> {
-        let (own, may_ask) = (self.context.node, self.feature_level() >= FeatureLevels::NODE_DETAILS);
-        let asked = nodes.into_iter().filter(|node| may_ask && *node != own).map(async |node| {
+        let own = self.context.node;
+        let asked = nodes.into_iter().filter(|node| *node != own).map(async |node| {
             let called = call_peer(self.context.transport.as_ref(), node, GroupId::Catalog, &Request::Details);
             let Ok(Ok(Response::Details(details))) = tokio::time::timeout(CALL_TIMEOUT, called).await else {
                 return None;

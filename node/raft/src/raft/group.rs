@@ -1,7 +1,7 @@
 //! One Raft group as this node sees it.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
@@ -70,6 +70,8 @@ pub(super) struct Group {
     pub(super) deleted_log: Mutex<Option<LogId>>,
     /// Last log id of the log that the migration from format 1 has replaced.
     pub(super) migrated_log: Option<LogId>,
+    /// The group has at least this feature level ([`super::floor`]).
+    pub(super) known_level: AtomicU32,
     pub(super) purge_policy: PurgePolicy,
     pub(super) last_purge: Mutex<LastPurge>,
     /// Held while this replica transfers its leadership.

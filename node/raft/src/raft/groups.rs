@@ -54,7 +54,7 @@ pub struct RaftGroups {
     pub(super) call_timeout: Duration,
     pub(super) initial_shards: u16,
     pub(super) release: Release,
-    /// The feature level of new log entries.
+    /// The feature level of the cluster, as far as this node knows. The data folder has it, too.
     pub(super) feature_level: AtomicU32,
     /// The catalog, then the shards in order. Groups are never removed.
     pub(super) groups: RwLock<Vec<Arc<Group>>>,
@@ -169,6 +169,23 @@ impl RaftGroups {
         Ok(state)
     }
 
+    /// Like [`Groups::state`], but also for a group below the [floor](super::floor).
+    pub async fn state_at_any_level(&self, id: GroupId) -> Result<GroupState, Unavailable> {
+        let group = self.group(id)?;
+        if group.remote_hosts(self.context.node).is_some() {
+            return Err(Unavailable(format!("{} has no replica on node {}", name(id), self.context.node)));
+        }
+        let confirm = async || {
+            let done = self.call_leader(&group, LeaderRequest::ReadIndex).await?;
+            if let LeaderResponse::ReadIndex(confirmed) = done { Ok(confirmed) } else { Err(unexpected(id)) }
+        };
+        // Also limits how long a read waits for the reads before it.
+        let confirmed = async { group.shared_read_index.get(confirm).await.map_err(|e: Unavailable| e.0) };
+        let span = tracing::trace_span!("confirm_leader", group = %name(id));
+        let confirmed = self.in_time(id, confirmed).instrument(span).await?;
+        self.state_for_read(&group, confirmed).await
+    }
+
     /// The next timer of a shard, if this node leads it. After this call, [`Self::timer_changed`] only returns for an earlier
     /// timer. If this node does not lead the shard, it returns for every change.
     pub fn first_timer(&self, shard: GroupId) -> Result<Option<Timestamp>, Unavailable> {
@@ -269,7 +286,12 @@ impl RaftGroups {
                 {
                     return LeaderResponse::Refused(format!("node {}: {why}; it accepts no files", self.context.node));
                 }
-                let (level, at) = (self.feature_level(), self.clock.now());
+                if group.id != GroupId::Catalog
+                    && let Err(Unavailable(why)) = self.check_floor(GroupId::Catalog)
+                {
+                    return LeaderResponse::Refused(why);
+                }
+                let (level, at) = (self.entry_level(), self.clock.now());
                 group.propose(Entry { level, at, origin: self.context.node, command }).await
             }
             LeaderRequest::ReadIndex => group.read_index(&self.clock).await,
@@ -344,8 +366,12 @@ impl Groups for RaftGroups {
         self.authority.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    fn feature_level(&self) -> u32 {
-        self.feature_level.load(std::sync::atomic::Ordering::Relaxed)
+    fn is_upgraded(&self) -> bool {
+        self.feature_level() >= self.release.levels.newest
+    }
+
+    fn is_served(&self, group: GroupId) -> bool {
+        self.check_floor(group).is_ok()
     }
 
     fn shards(&self) -> Shards {
@@ -371,19 +397,8 @@ impl Groups for RaftGroups {
     }
 
     async fn state(&self, id: GroupId) -> Result<GroupState, Unavailable> {
-        let group = self.group(id)?;
-        if group.remote_hosts(self.context.node).is_some() {
-            return Err(Unavailable(format!("{} has no replica on node {}", name(id), self.context.node)));
-        }
-        let confirm = async || {
-            let done = self.call_leader(&group, LeaderRequest::ReadIndex).await?;
-            if let LeaderResponse::ReadIndex(confirmed) = done { Ok(confirmed) } else { Err(unexpected(id)) }
-        };
-        // Also limits how long a read waits for the reads before it.
-        let confirmed = async { group.shared_read_index.get(confirm).await.map_err(|e: Unavailable| e.0) };
-        let span = tracing::trace_span!("confirm_leader", group = %name(id));
-        let confirmed = self.in_time(id, confirmed).instrument(span).await?;
-        self.state_for_read(&group, confirmed).await
+        let state = self.state_at_any_level(id).await?;
+        self.served(&*self.group(id)?, state)
     }
 
     fn witness(&self, leader: u64) -> Witness {
@@ -394,7 +409,7 @@ impl Groups for RaftGroups {
         let group = self.group(id)?;
         let confirmed = group.witnessed_read_index(self.context.node, witness, &self.clock);
         match self.in_time(id, confirmed.map(Ok)).await? {
-            Some(confirmed) => self.state_for_read(&group, confirmed).await,
+            Some(confirmed) => self.served(&group, self.state_for_read(&group, confirmed).await?),
             None => self.state(id).await,
         }
     }
@@ -403,7 +418,7 @@ impl Groups for RaftGroups {
         let group = self.group(id)?;
         let last = group.last_answered().filter(|_| group.remote_hosts(self.context.node).is_none());
         let Some(log_id) = last else { return self.state(id).await };
-        self.state_with(&group, log_id).await
+        self.served(&group, self.state_with(&group, log_id).await?)
     }
 
     async fn catalog_for_starts(&self) -> Result<GroupState, Unavailable> {

@@ -50,6 +50,7 @@ mod consistency_check;
 mod details;
 mod disk_space;
 mod divergence;
+mod floor;
 mod group;
 mod groups;
 mod leadership;
@@ -95,7 +96,7 @@ pub use membership::MemberChange;
 pub use message::request_kind;
 pub use open::{ELECTION_TIMEOUT_MS, OpenError, Options, StoreInfo};
 pub use recovery::{StoredReplica, copy_replica, force_single_voter, known_nodes, known_placement, stored_replicas};
-pub use restore::{GroupRestore, RestoredGroup, rewrite_state, stored_state};
+pub use restore::{GroupRestore, RestoredGroup, migrate_stored_groups, rewrite_state, stored_state};
 pub use status::{NodeStats, Problems, ReplicaStats, Warnings};
 pub use transport::{NoPeers, PeerCallError, Transport};
 pub(crate) use {

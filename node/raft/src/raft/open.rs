@@ -88,7 +88,7 @@ impl Options {
             election_timeout_ms: ELECTION_TIMEOUT_MS,
             snapshot_entries: SNAPSHOT_ENTRIES,
             purge_policy: PURGE_POLICY,
-            levels: FeatureLevels::SUPPORTED,
+            levels: FeatureLevels::SERVED,
             electable: true,
         }
     }
@@ -259,8 +259,8 @@ impl RaftGroups {
 impl StoreInfo {
     /// Describes the data folder of a node that was restored from a backup.
     pub fn restored(node: u64, shards: u16, feature_level: u32) -> Self {
-        let release = Release { levels: FeatureLevels::SUPPORTED, since: system_time() };
-        Self { feature_level, release, node, shards, created: true }
+        let release = Release { levels: FeatureLevels::SERVED, since: system_time() };
+        Self { feature_level: feature_level.max(release.levels.oldest), release, node, shards, created: true }
     }
 
     pub fn put(&self, batch: &mut Batch) {
@@ -294,13 +294,13 @@ impl StoreInfo {
         Ok(upgraded)
     }
 
-    /// Reads the store's metadata, or `None` if the data folder is empty. Fails if its feature level is not in `levels`.
+    /// Reads the store's metadata, or `None` if the data folder is empty. Fails if its feature level is above `levels`.
     pub fn read(engine: &dyn Engine, levels: FeatureLevels) -> Result<Option<Self>, OpenError> {
         let Some(bytes) = engine.get(Table::Meta, &MetaKey::Store.encode())? else { return Ok(None) };
         let stored: Self = codec::decode(&bytes).map_err(|e| {
             OpenError::Damaged(format!("the data folder is damaged, or was written by another version of Quorate: {e}"))
         })?;
-        levels.check(stored.feature_level, "this node").map_err(OpenError::Release)?;
+        levels.check_data(stored.feature_level, "this node").map_err(OpenError::Release)?;
         Ok(Some(stored))
     }
 }
@@ -380,6 +380,7 @@ async fn open_group(context: &GroupContext, id: GroupId, electable: bool) -> Res
         incoming_snapshot: IncomingSnapshot::default(),
         deleted_log: Mutex::new(read_log_end(context.engine.as_ref(), MetaKey::DeletedLog(id))?),
         migrated_log: read_log_end(context.engine.as_ref(), MetaKey::MigratedLog(id))?,
+        known_level: AtomicU32::new(0),
         purge_policy: context.purge_policy,
         last_purge: Mutex::new(last_purge),
         transfer: tokio::sync::Mutex::default(),

@@ -41,7 +41,7 @@ pub struct StoredReplica {
 
 /// Reads the replicas of a stopped node. Includes the cluster's other groups, without a replica.
 pub async fn stored_replicas(engine: &Arc<dyn Engine>) -> Result<BTreeMap<GroupId, Option<StoredReplica>>, OpenError> {
-    let store = StoreInfo::read(engine.as_ref(), FeatureLevels::SUPPORTED)?;
+    let store = StoreInfo::read(engine.as_ref(), FeatureLevels::SERVED)?;
     let store = store.ok_or_else(|| OpenError::Damaged("the data folder is empty".to_owned()))?;
     let shards = catalog(engine.as_ref()).and_then(|state| shards(&state)).map_err(|e| OpenError::Damaged(e.0))?;
     let mut replicas = BTreeMap::new();

@@ -1,6 +1,7 @@
 //! Restores a group in an empty data folder: a state, and then the log entries after it
 //! (`docs/contributors/adr/backup-and-recovery.md`).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use agentprocess::time::Timestamp;
@@ -8,11 +9,13 @@ use quorate_env::engine::keys::{self, MetaKey};
 use quorate_env::engine::{Batch, Engine, EngineRead, Table};
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Command, Entry, GroupId, codec};
-use quorate_statemachine::Machine;
+use quorate_proto::{Command, Entry, FeatureLevels, GroupId, codec};
+use quorate_statemachine::shard::Definitions;
 use quorate_statemachine::store::{Fatal, Overlay, ShardCache};
+use quorate_statemachine::{Machine, catalog, replay};
 
 use super::archive::ArchivedEntry;
+use super::open::StoreInfo;
 use super::snapshot::SnapshotWriter;
 use super::state_rows::{AppliedState, StateRows};
 use super::stored;
@@ -41,6 +44,7 @@ pub struct RestoredGroup {
     index: u64,
     /// The time of the last entry.
     at: Timestamp,
+    warning: Option<&'static str>,
 }
 
 impl GroupRestore {
@@ -59,7 +63,7 @@ impl GroupRestore {
         let rows: Arc<dyn EngineRead> = Arc::clone(&self.engine) as _;
         let rows = StateRows::new(rows, self.group, generation);
         let (engine, group, machine, cache) = (self.engine, self.group, Machine::default(), ShardCache::default());
-        Ok(RestoredGroup { engine, group, machine, rows, cache, term, index, at })
+        Ok(RestoredGroup { engine, group, machine, rows, cache, term, index, at, warning: None })
     }
 }
 
@@ -69,7 +73,7 @@ impl RestoredGroup {
         let rows: Arc<dyn EngineRead> = Arc::clone(&engine) as _;
         let rows = StateRows::new(rows, group, GENERATION);
         let (machine, cache) = (Machine::default(), ShardCache::default());
-        Self { engine, group, machine, rows, cache, term: 0, index: 0, at: Timestamp(0) }
+        Self { engine, group, machine, rows, cache, term: 0, index: 0, at: Timestamp(0), warning: None }
     }
 
     /// The present state.
@@ -141,6 +145,19 @@ impl RestoredGroup {
         Ok(None)
     }
 
+    /// Raises the state to the floor, and finishes its backfills. `group` is its name in the backup. Call it after the last entry.
+    pub fn migrate(&mut self, group: GroupId) -> Result<(), Fatal> {
+        if group == GroupId::Catalog {
+            self.warning = replay::restore_warning(catalog::read::feature_level(&self.rows)?);
+        }
+        migrate(group, || Ok(self.rows()), |changes| self.write(changes))
+    }
+
+    /// What a restore cannot do with a catalog of its age.
+    pub fn warning(&self) -> Option<&'static str> {
+        self.warning
+    }
+
     /// Completes the group, with an empty log after its last entry. Call [`force_single_voter`](super::force_single_voter) next.
     pub fn finish(self) -> Result<(), Fatal> {
         let last = stored::LogId { term: self.term, leader: 0, index: self.index };
@@ -150,6 +167,42 @@ impl RestoredGroup {
         applied.write(&mut batch, self.group);
         batch.put(Table::Meta, MetaKey::Purged(self.group).encode(), codec::encode(&last));
         Ok(self.engine.write(batch)?)
+    }
+}
+
+/// Raises the groups of a stopped node, which is their only member, to the floor, and finishes their backfills.
+pub fn migrate_stored_groups(engine: &dyn Engine, groups: impl IntoIterator<Item = GroupId>) -> Result<(), Fatal> {
+    let mut batch = Batch::default();
+    if let Some(store) = StoreInfo::read(engine, FeatureLevels::SERVED).map_err(|e| Fatal(e.to_string()))? {
+        StoreInfo { feature_level: store.feature_level.max(FeatureLevels::SERVED.oldest), ..store }.put(&mut batch);
+    }
+    engine.write(batch)?;
+    for group in groups {
+        let write = |changes| {
+            let mut batch = Batch::default();
+            rewrite_state(engine, group, changes, &mut batch)?;
+            Ok(engine.write(batch)?)
+        };
+        migrate(group, || stored_state(engine, group), write)?;
+    }
+    Ok(())
+}
+
+/// Writes each part of the backfills before it reads for the next, so that a large shard needs little memory.
+fn migrate(
+    group: GroupId,
+    read: impl Fn() -> Result<GroupState, Fatal>,
+    write: impl Fn(BTreeMap<Vec<u8>, Option<Vec<u8>>>) -> Result<(), Fatal>,
+) -> Result<(), Fatal> {
+    let definitions = Definitions::default();
+    loop {
+        let state = read()?;
+        let mut overlay = Overlay::new(&state);
+        let has_more = replay::migrate(&mut overlay, group, &definitions)?;
+        write(overlay.into_writes().0)?;
+        if !has_more {
+            return Ok(());
+        }
     }
 }
 

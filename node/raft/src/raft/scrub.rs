@@ -166,9 +166,6 @@ impl RaftGroups {
     }
 
     async fn other_scrubbing_node(&self) -> Option<u64> {
-        if self.feature_level() < FeatureLevels::COMPARED_SETTINGS {
-            return None;
-        }
         // Each node is a member of the catalog, which is the first group.
         let catalog = self.all_stats().into_iter().next()?;
         let mut others = &catalog.voters | &catalog.learners;

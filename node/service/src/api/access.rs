@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::{
     Caller, CallerKind, Code, FeatureLevels, FileId, Grant, GroupId, Query, QueryAnswer, Refusal, RunId,
 };
@@ -26,24 +27,8 @@ pub(crate) fn server_reader(org: &str) -> Caller {
 }
 
 impl Api {
-    pub(crate) fn has_access_profile(&self) -> bool {
-        self.groups.feature_level() >= FeatureLevels::BINDINGS
-    }
-
-    /// Each query about runs needs this. A shard with restricted runs answers none without it.
-    pub(crate) fn for_reader(&self, reader: &Caller, query: Query) -> Query {
-        if self.has_access_profile() {
-            Query::ForReader { reader: Box::new(reader.clone()), query: Box::new(query) }
-        } else {
-            query
-        }
-    }
-
     /// Whether a process is restricted, and its bindings do not name the caller.
     pub(crate) async fn is_hidden_from(&self, caller: &Caller, process: &str) -> Result<bool, Refusal> {
-        if !self.has_access_profile() {
-            return Ok(false);
-        }
         let found = self.read(GroupId::Catalog, |catalog| bindings::rules(catalog, &caller.org, process)).await?;
         Ok(found.is_some_and(|found| read_all(caller, process, &found.rules.access).is_err()))
     }
@@ -58,7 +43,7 @@ impl Api {
 
     /// Why somebody may read a run, or why not. `None` if there is no such run. A denial reveals that the run exists.
     pub async fn read_right(&self, reader: &Caller, run: RunId) -> Result<Option<Right>, Refusal> {
-        if !self.has_access_profile() || !self.shard_exists(run.0.shard).await? {
+        if !self.shard_exists(run.0.shard).await? {
             return Ok(self.may_read(reader, run).await?.then_some(Ok(Allowed::Everybody)));
         }
         let found = self.run_access(&reader.org, run).await?;
@@ -66,17 +51,15 @@ impl Api {
     }
 
     pub(crate) async fn run_access(&self, org: &str, run: RunId) -> Result<Option<quorate_proto::RunAccess>, Refusal> {
-        let query = Query::RunAccess { org: org.to_owned(), run };
-        let QueryAnswer::RunAccess(found) = self.query(group_of(run), query).await? else {
-            return Err(retry("unexpected answer of the shard"));
-        };
+        let query = ask::RunAccess { org: org.to_owned(), run };
+        let found = self.query(group_of(run), query).await?;
         Ok(found.map(|found| *found))
     }
 
     /// The files of others that are cited only by runs which the caller may not read. Treat them as missing.
     pub async fn hidden_files(&self, reader: &Caller, files: &[FileId]) -> Result<BTreeSet<FileId>, Refusal> {
         let mut hidden = BTreeSet::new();
-        if files.is_empty() || !self.has_level(FeatureLevels::BINDINGS).await? {
+        if files.is_empty() {
             return Ok(hidden);
         }
         let mut unknown = BTreeSet::new();
@@ -87,12 +70,9 @@ impl Api {
         let homes: BTreeSet<_> = unknown.iter().map(|file| GroupId::Shard(file.0.shard)).collect();
         let others = self.groups.shards().groups().filter(|shard| !homes.contains(shard)).collect();
         for shards in [homes, others] {
-            let query = Query::FileRights { reader: reader.clone(), files: unknown.iter().copied().collect() };
-            let response = self.query_groups(shards, &query, QUERY_LIMIT).await;
-            for answer in response.answers {
-                let QueryAnswer::FileRights(rights) = answer else {
-                    return Err(retry("unexpected answer of the shard"));
-                };
+            let query = ask::FileRights { reader: reader.clone(), files: unknown.iter().copied().collect() };
+            let response = self.query_groups(shards, query, QUERY_LIMIT).await;
+            for rights in response.answers {
                 for (file, is_allowed) in rights {
                     if is_allowed {
                         unknown.remove(&file);

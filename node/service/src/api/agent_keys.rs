@@ -81,8 +81,6 @@ impl Api {
         if now >= row.key.expires_at {
             return Err(KeyError::Expired);
         }
-        // Until this node uses the level, its queries do not name their reader.
-        self.check_level(FeatureLevels::BINDINGS).map_err(|_| KeyError::Unavailable)?;
         if row.used_at.is_none_or(|at| at.0.abs_diff(now.0) >= USE_PRECISION_MS) {
             self.key_cache.lock().used.insert(id.to_owned());
         }

@@ -46,8 +46,7 @@ impl Api {
                 return Err(refusal);
             }
         }
-        if wanted.rules.controls.tools.limits().next().is_some() && self.groups.feature_level() >= FeatureLevels::MONEY
-        {
+        if wanted.rules.controls.tools.limits().next().is_some() {
             Box::pin(Recount { api: self, org, process }.begin()).await;
         }
         Ok(())

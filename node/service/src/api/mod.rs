@@ -11,7 +11,6 @@ mod bindings;
 pub(crate) mod calls;
 pub mod envelope;
 pub(crate) mod files;
-mod level;
 pub(crate) mod lists;
 mod owners;
 mod pauses;
@@ -230,12 +229,6 @@ impl Api {
             && let Err(denied) = rights::change(caller)
         {
             return Some(envelope::refused(&denied.into()));
-        }
-        // The leader of the shard may have a release without these tools.
-        if let Some(profile) = tool.id.extension()
-            && let Err(refusal) = Box::pin(self.require_profile(tool, profile)).await
-        {
-            return Some(envelope::refused(&refusal));
         }
         let parsed = Arguments::parse(tool, &self.settings, arguments.as_ref());
         // Free the text early: it can be as large as an upload.

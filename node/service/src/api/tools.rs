@@ -89,23 +89,6 @@ impl ToolId {
         &TOOLS[self as usize]
     }
 
-    /// The profile that has the tool, and its first feature level. `None` for a tool of the protocol.
-    pub(crate) fn extension(self) -> Option<(&'static str, u32)> {
-        if self as usize >= Self::Claimed as usize {
-            return Some((GATEWAY_PROFILE, FeatureLevels::GATEWAY));
-        }
-        if self as usize >= Self::WithdrawAction as usize {
-            return Some((ACTIONS_PROFILE, FeatureLevels::ACTIONS));
-        }
-        if self as usize >= Self::Take as usize {
-            return Some((TAKE_PROFILE, FeatureLevels::TAKE));
-        }
-        if self as usize >= Self::BeginCall as usize {
-            return Some((TOOLS_PROFILE, FeatureLevels::TOOL_JOURNAL));
-        }
-        (self as usize >= PROTOCOL_TOOLS).then_some((CLAIMS_PROFILE, FeatureLevels::GIVE_BACK))
-    }
-
     pub(crate) const fn time_limit(self) -> Duration {
         // `upload` needs a log entry for each chunk. An evaluator may check submitted work.
         let more = match self {

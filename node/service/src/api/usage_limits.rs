@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::{Capacity, Query, QueryAnswer, ReachedLimit, Refusal, Usage, UsageLimit};
 use tokio::time::Instant;
 
@@ -174,9 +175,8 @@ impl Api {
     /// What an organization uses in all shards that answer in time, and whether all did.
     async fn count_usage(&self, org: &str, timeout: Duration) -> (Usage, bool) {
         let shards = self.groups.shards().groups().collect();
-        let response = self.query_groups(shards, &Query::Usage { org: org.to_owned() }, timeout).await;
-        let used = |answer| if let QueryAnswer::Usage(used) = answer { used } else { Usage::default() };
-        let total = response.answers.into_iter().map(used).fold(Usage::default(), Usage::plus);
+        let response = self.query_groups(shards, ask::Usage { org: org.to_owned() }, timeout).await;
+        let total = response.answers.into_iter().fold(Usage::default(), Usage::plus);
         (total, response.unanswered.is_empty())
     }
 }

@@ -10,11 +10,11 @@ use quorate_statemachine::catalog::divergence::Divergence;
 use quorate_statemachine::catalog::held::{self, RestoreRow, SourceRow};
 use quorate_statemachine::catalog::restore::{adopt_rules, missing_rules};
 use quorate_statemachine::catalog::{self, protections, restore_log};
-use quorate_statemachine::shard;
 use quorate_statemachine::shard::restored::announcements;
 use quorate_statemachine::shard::restored::compare::Comparison;
 use quorate_statemachine::store::{Fatal, MemoryStore, Overlay, Read, Store as _};
 use quorate_statemachine::undone::{UndoneItem, UndoneKind, UndoneList};
+use quorate_statemachine::{replay, shard};
 
 use super::related::RelatedClusters;
 
@@ -61,12 +61,10 @@ pub(super) fn hold(
     let other_catalogs: Vec<_> = others.iter().map(|other| other.catalog).collect();
     let other_shards: Vec<_> = others.iter().flat_map(|other| shards(other.states)).collect();
 
-    let mut comparison = Comparison { keeps_protections: row.keeps_protections, ..Comparison::default() };
+    let mut comparison =
+        Comparison { keeps_protections: row.keeps_protections, summary: row.summary(), ..Comparison::default() };
     let restored_level = catalog::read::feature_level(&catalog)?;
-    if restored_level >= FeatureLevels::CONFIRMATIONS {
-        comparison.summary = Some(row.summary());
-        changed.values_mut().try_for_each(|shard| shard::raise_feature_level(shard, restored_level))?;
-    }
+    changed.values_mut().try_for_each(|shard| replay::raise_shard(shard, restored_level))?;
     // First, so that a run that is cancelled again still has the calls that it made before.
     for (group, shard) in &mut changed {
         if let Some(runs) = related.announced.get(group) {
@@ -88,9 +86,9 @@ pub(super) fn hold(
     for other in other_catalogs.iter().filter(|_| has_later_rules) {
         level = level.max(catalog::read::feature_level(*other)?);
     }
-    catalog::raise_feature_level(&mut catalog, level)?;
+    replay::raise_catalog(&mut catalog, level)?;
     for shard in changed.values_mut() {
-        shard::raise_feature_level(shard, level)?;
+        replay::raise_shard(shard, level)?;
         for missing in catalog::pauses::missing(&catalog, shard)? {
             shard::pauses::install::store_copy(shard, &missing)?;
         }
@@ -179,8 +177,6 @@ fn hold_catalog(
         list.add(UndoneItem::new(UndoneKind::Protection, "", "", "paused deletion, also after the release".to_owned()));
     }
     list.items.sort_by_key(|item| (item.kind, item.at));
-    list.feature_level = catalog::read::feature_level(catalog)?;
-    row.problems.extend(unknown_writes(list.feature_level).map(str::to_owned));
     restore_log::add_restore(catalog, &row, &list.items)?;
     // The release of that cluster would have repeated these items, and so does this one.
     if held::is_held(catalog)? {
@@ -189,12 +185,4 @@ fn hold_catalog(
     row.counts.clone_from(&list.counts);
     list.items.sort_by_key(|item| (item.kind, item.at));
     held::hold(catalog, &row, &list.items)
-}
-
-/// What the hold cannot do for data of this feature level.
-pub fn unknown_writes(feature_level: u32) -> Option<&'static str> {
-    (feature_level < FeatureLevels::TOOL_JOURNAL).then_some(
-        "These data are from a release up to 0.2.0, and do not say which steps write to other systems. SO NO STEP WAITS: keep \
-         your agents stopped until you have checked the open runs.",
-    )
 }

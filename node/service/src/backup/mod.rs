@@ -27,7 +27,6 @@ use std::time::Duration;
 
 use agentprocess::time::{Span, Timestamp};
 
-pub use hold::unknown_writes;
 pub use monitor::BackupMonitor;
 pub use new_cluster::{NewClusterGuard, is_unused};
 pub use ownership::{Stores, Takeover, TakeoverConsent, owner, read_owners};

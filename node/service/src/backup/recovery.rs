@@ -13,9 +13,10 @@ use quorate_env::engine::keys::MetaKey;
 use quorate_env::engine::{Batch, Engine, Table, flush};
 use quorate_env::volume::{Store, Volume};
 use quorate_proto::{GroupId, codec};
-use quorate_raft::raft::{rewrite_state, stored_replicas, stored_state};
+use quorate_raft::raft::{migrate_stored_groups, rewrite_state, stored_replicas, stored_state};
 use quorate_statemachine::catalog::held::{RestoreRow, SourceRow, restore_row};
 use quorate_statemachine::catalog::read::feature_level;
+use quorate_statemachine::replay::restore_warning;
 use quorate_statemachine::store::Fatal;
 use quorate_statemachine::undone::UndoneList;
 
@@ -75,6 +76,7 @@ impl Recovery<'_> {
         }
         let node = create_new_cluster(self.own, self.groups, &report).await?;
         let (engine, scratch) = (volume.open(Store::Current).await?, volume.open(Store::Latest).await?);
+        migrate_stored_groups(&*engine, self.groups.keys().copied())?;
         let write = |changes| write_groups(&*engine, changes);
         for run in repair(self.own.identity.shards, |group| stored_state(&*engine, group), write)? {
             report(format!("Cancelled run {run}: these folders lack its end, but have a newer run with its key."));
@@ -98,7 +100,11 @@ impl Recovery<'_> {
         };
         let unknown =
             |why| BackupEnd { problems: vec![format!("the backup was not compared: {why}")], ..BackupEnd::default() };
-        let BackupEnd { states, end, problems } = later.await.unwrap_or_else(unknown);
+        let BackupEnd { states, end, mut problems } = later.await.unwrap_or_else(unknown);
+        if let Some((folder, _)) = self.groups.get(&GroupId::Catalog).and_then(|catalog| catalog.best) {
+            let level = feature_level(&stored_state(&*folder.engine, GroupId::Catalog)?)?;
+            problems.extend(restore_warning(level).map(str::to_owned));
+        }
         let ancestors = vec![cluster_id(self.own)];
         let row = RestoreRow { at: now, ancestors, backup_end: end, problems, ..RestoreRow::default() };
         let mut batch = Batch::default();
@@ -132,18 +138,14 @@ async fn hold_cluster(
     let (own, later) = (states(&**engine, groups)?, states(&**scratch, newer)?);
     // An earlier try was stopped just before its end.
     if let Some(done) = restore_row(&own[&GroupId::Catalog])?.filter(|done| done.ancestors.ends_with(&row.ancestors)) {
-        return Ok(UndoneList {
-            counts: done.counts,
-            feature_level: feature_level(&own[&GroupId::Catalog])?,
-            ..UndoneList::default()
-        });
+        return Ok(UndoneList { counts: done.counts, ..UndoneList::default() });
     }
     // After an interruption, the node has the id of the new cluster already.
     let related = match backup.zip(row.ancestors.last()).map(|(backup, old)| backup.of_cluster(old)) {
         Some(backup) => Box::pin(RelatedClusters::read(&backup, None, scratch, &own, &later, &row)).await?,
         None => RelatedClusters::without_backup(&own, &later)?,
     };
-    for problem in related.gaps.iter().chain(&related.problems).chain(&related.unchecked) {
+    for problem in row.problems.iter().chain(&related.gaps).chain(&related.problems).chain(&related.unchecked) {
         report(format!("PROBLEM: {problem}"));
     }
     for relative in &related.relatives {

@@ -102,7 +102,7 @@ impl RelatedClusters {
         related.find_divergences(source.cluster(), own)?;
         // A copy repeats the calls of production, at test systems.
         let is_copy = row.copy.is_some() || restore_row(&own[&GroupId::Catalog])?.is_some_and(|row| row.copy.is_some());
-        if !is_copy && read::feature_level(&own[&GroupId::Catalog])? >= FeatureLevels::STORES {
+        if !is_copy {
             related.find_announcements(&family, own).await?;
         }
         Ok(related)

@@ -165,7 +165,8 @@ pub(super) async fn restore(
         None => BackupEnd::default(),
     };
     let backup_end = later.end.map_or(through, |end| end.max(through));
-    problems.extend(later.problems.iter().cloned());
+    let unknown = [later.problems.as_slice(), catalog.warning().map(str::to_owned).as_slice()].concat();
+    problems.extend_from_slice(&unknown);
     let mut row = RestoreRow {
         at: now,
         ancestors: vec![storage.cluster().to_owned()],
@@ -173,7 +174,7 @@ pub(super) async fn restore(
         backup_end: Some(backup_end),
         copy: options.copy.clone(),
         keeps_protections: options.keeps_protections,
-        problems: [gaps.as_slice(), &later.problems].concat(),
+        problems: [gaps.as_slice(), &unknown].concat(),
         ..RestoreRow::default()
     };
     let own: States = own.into_iter().map(|(group, own)| (group, own.rows())).collect();
@@ -288,7 +289,6 @@ fn finish(catalog: RestoredGroup, shards: Vec<RestoredGroup>, initial: u16) -> R
     }
     for (shard, state) in shards.iter().zip(&states) {
         let mut changes = Overlay::new(state);
-        outbox::start_digests(&mut changes)?;
         for missing in missing_rules(&overlay, state)? {
             install_rules(&mut changes, &missing)?.map_err(|refusal| Fatal(refusal.message))?;
         }
@@ -357,7 +357,9 @@ impl<'a> Source<'a> {
         let Some(base) = choose_base(self.storage, group, self.until, problems).await? else { return Ok(None) };
         let state = self.read_base(group, place, &base).await?;
         let mut times = vec![base.at];
-        let (restored, end) = self.apply_log(group, &base, state, &mut times).await?;
+        let (mut restored, end) = self.apply_log(group, &base, state, &mut times).await?;
+        let migrated = run_blocking(move || restored.migrate(group).map(|()| restored));
+        let restored = migrated.await?.map_err(group_error(group))?;
         let (mut through, gap) = match end {
             LogEnd::ChosenTime(until) => (until, None),
             LogEnd::WrongClock(at) => {
@@ -481,6 +483,6 @@ async fn choose_base(
             first.at
         )));
     };
-    FeatureLevels::SUPPORTED.check(chosen.feature_level, "this machine").map_err(RestoreError::Impossible)?;
+    FeatureLevels::SERVED.check_data(chosen.feature_level, "this machine").map_err(RestoreError::Impossible)?;
     Ok(Some(chosen.clone()))
 }

@@ -46,7 +46,6 @@ pub struct Approvals<'a> {
 impl Job for Approvals<'_> {
     const NAME: &'static str = "approvals";
     const SCOPE: JobScope = JobScope::LedShards;
-    const LEVEL: u32 = FeatureLevels::BINDINGS;
     const INTERVAL: Duration = Duration::from_secs(2);
 
     async fn round(&mut self) -> Result<NextRound, String> {

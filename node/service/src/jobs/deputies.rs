@@ -29,14 +29,13 @@ pub struct Deputies<'a> {
 impl Job for Deputies<'_> {
     const NAME: &'static str = "deputies";
     const SCOPE: JobScope = JobScope::LedShards;
-    const LEVEL: u32 = FeatureLevels::REPAIRS;
     const INTERVAL: Duration = Duration::from_secs(2);
 
     async fn round(&mut self) -> Result<NextRound, String> {
         let Self { groups, clock, shard } = *self;
         // Usually there is nothing to do. An outdated state only delays the work until a later round.
         let local = |group| groups.local_state(group).map_err(|e| e.0);
-        let due = commands(&local(GroupId::Catalog)?, &local(shard)?, groups.feature_level(), clock.now());
+        let due = commands(&local(GroupId::Catalog)?, &local(shard)?, clock.now());
         if !due.map_err(|e| e.0)?.is_empty() {
             hand_over(groups, shard, clock.now()).await?;
         }
@@ -51,7 +50,7 @@ pub async fn hand_over(groups: &dyn Groups, shard: GroupId, now: Timestamp) -> R
             let state = groups.state_with_own_writes(shard).await.map_err(|e| e.0)?;
             // A deputy that was removed a moment ago must get nothing.
             let catalog = groups.state(GroupId::Catalog).await.map_err(|e| e.0)?;
-            commands(&catalog, &state, groups.feature_level(), now).map_err(|e| e.0)?
+            commands(&catalog, &state, now).map_err(|e| e.0)?
         };
         if due.is_empty() {
             break;
@@ -64,7 +63,7 @@ pub async fn hand_over(groups: &dyn Groups, shard: GroupId, now: Timestamp) -> R
 }
 
 /// One command for each absent person who has work in the shard.
-fn commands(catalog: &GroupState, shard: &GroupState, level: u32, now: Timestamp) -> Result<Vec<ShardCommand>, Fatal> {
+fn commands(catalog: &GroupState, shard: &GroupState, now: Timestamp) -> Result<Vec<ShardCommand>, Fatal> {
     let mut commands = Vec::new();
     for row in absent_at(catalog, now)? {
         if let Some(deputy) = deputy_at(catalog, &row.org, &row.person, now)?
@@ -72,14 +71,8 @@ fn commands(catalog: &GroupState, shard: &GroupState, level: u32, now: Timestamp
         {
             let (org, person) = (row.org, row.person);
             let named_by = named_by(catalog, &org, &person, now)?;
-            commands.push(match alias(catalog, &org, &deputy)?.filter(|_| level >= FeatureLevels::BINDINGS) {
-                alias if !named_by.is_empty() => {
-                    // This node may not know yet that the catalog has reached that level.
-                    if level < FeatureLevels::CHOOSERS {
-                        continue;
-                    }
-                    ShardCommand::HandOverNamed { org, person, deputy, alias, named_by }
-                }
+            commands.push(match alias(catalog, &org, &deputy)? {
+                alias if !named_by.is_empty() => ShardCommand::HandOverNamed { org, person, deputy, alias, named_by },
                 Some(alias) => ShardCommand::HandOverWithAlias { org, person, deputy, alias },
                 None => ShardCommand::HandOver { org, person, deputy },
             });

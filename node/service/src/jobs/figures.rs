@@ -48,15 +48,12 @@ impl Figures<'_> {
 impl Job for Figures<'_> {
     const NAME: &'static str = "figures";
     const SCOPE: JobScope = JobScope::LedShards;
-    const LEVEL: u32 = FeatureLevels::FIGURES;
     const INTERVAL: Duration = Duration::from_secs(5);
 
     async fn round(&mut self) -> Result<NextRound, String> {
         // An outdated state does no harm: the shard refuses its batches.
         let state = self.groups.local_state(self.shard).map_err(|e| e.0)?;
-        if self.groups.feature_level() >= FeatureLevels::TRUST {
-            self.set_days(&state).await?;
-        }
+        self.set_days(&state).await?;
         let has_more = count(self.groups, self.definitions, self.shard, &state).await.map_err(|e| e.0)?;
         drop(state);
         if has_more {

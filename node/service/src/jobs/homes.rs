@@ -43,7 +43,7 @@ pub fn status(groups: &dyn Groups) -> Option<RequestIdMove> {
 fn read(groups: &dyn Groups) -> Option<(HomeMove, Option<HomeMove>)> {
     let state = groups.local_state(GroupId::Catalog).ok()?;
     let (row, shards) = (catalog::home_move(&state).ok()?, total_shards(&state, groups.shards().initial).ok()?);
-    Some((row, row.pending(shards).filter(|_| groups.feature_level() >= FeatureLevels::MOVING_HOMES)))
+    Some((row, row.pending(shards)))
 }
 
 /// Tells the tools about the progress, so that they send each request id straight to its current home.

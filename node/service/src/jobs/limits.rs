@@ -28,16 +28,12 @@ pub struct ResolveReservations<'a> {
 impl Job for ResolveReservations<'_> {
     const NAME: &'static str = "limits";
     const SCOPE: JobScope = JobScope::LedShards;
-    const LEVEL: u32 = FeatureLevels::LIMITS;
     const INTERVAL: Duration = Duration::from_secs(2);
 
     async fn round(&mut self) -> Result<NextRound, String> {
         let state = self.api.groups().local_state(self.shard).map_err(|e| e.0)?;
         let pending = counters::pending(&state, self.after.as_ref(), RESERVATIONS_PER_ROUND).map_err(|e| e.0)?;
         let needs_sweep = counters::needs_sweep(&state, self.api.clock().now()).map_err(|e| e.0)?;
-        // An idle shard learns of a new feature level only with its next entry.
-        let needs_level = self.api.groups().feature_level() >= FeatureLevels::MONEY
-            && recount::awaits_upgrade(&state).map_err(|e| e.0)?;
         let has_late_uses = !late::pending(&state).map_err(|e| e.0)?.is_empty();
         let recounts = recount::pending(&state).map_err(|e| e.0)?;
         drop(state);
@@ -55,7 +51,7 @@ impl Job for ResolveReservations<'_> {
         let answers = join_all(questions).await;
         // A shard that is down does not hold up the others.
         let fates: Vec<_> = answers.iter().flatten().flatten().cloned().collect();
-        if needs_sweep || needs_level || !fates.is_empty() {
+        if needs_sweep || !fates.is_empty() {
             let resolve = ShardCommand::Counter(Box::new(CounterCommand::Resolve(fates)));
             self.api.groups().change(self.shard, Command::Shard(resolve)).await?;
         }

@@ -22,6 +22,20 @@ impl Job for ControlLoop {
     }
 }
 
+/// Raises the groups whose feature level is behind, also idle ones.
+pub struct RaiseGroups<'a>(pub &'a RaftGroups);
+
+impl Job for RaiseGroups<'_> {
+    const NAME: &'static str = "feature_level";
+    const SCOPE: JobScope = JobScope::Node;
+    const INTERVAL: Duration = Duration::from_millis(500);
+
+    async fn round(&mut self) -> Result<NextRound, String> {
+        self.0.raise_groups().await.map_err(|e| e.0)?;
+        Ok(NextRound::Later)
+    }
+}
+
 /// Lets the replicas of each group that this node leads compute a digest, once in each interval.
 pub struct CheckConsistency<'a> {
     groups: &'a RaftGroups,

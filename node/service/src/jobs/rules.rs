@@ -26,7 +26,6 @@ pub struct RepairRules<'a> {
 impl Job for RepairRules<'_> {
     const NAME: &'static str = "rules";
     const SCOPE: JobScope = JobScope::LedShards;
-    const LEVEL: u32 = FeatureLevels::BINDINGS;
     const INTERVAL: Duration = Duration::from_secs(2);
 
     async fn round(&mut self) -> Result<NextRound, String> {

@@ -51,7 +51,6 @@ impl Job for Webhooks<'_> {
     const NAME: &'static str = "webhooks";
     const SCOPE: JobScope = JobScope::LedShards;
     const WAITS_FOR_RELEASE: bool = true;
-    const LEVEL: u32 = FeatureLevels::BINDINGS;
     const INTERVAL: Duration = POLL_INTERVAL;
 
     async fn round(&mut self) -> Result<NextRound, String> {

@@ -55,6 +55,7 @@ pub(super) fn start(shared: JobDependencies, runner: &Runner, stop: &Cancellatio
     jobs! {
         (node, api, groups, clock)
         |_| ControlLoop::new(node.control.clone()),
+        |_| replicas::RaiseGroups(groups),
         |_| replicas::CheckConsistency::new(groups, Duration::from_secs(node.control.health_limits.digest_every_s)),
         |_| replicas::SendDigests(groups),
         |_| replicas::RenewCatalogLease { groups, is_due: false },

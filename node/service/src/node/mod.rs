@@ -24,7 +24,7 @@ mod work_metrics;
 
 use std::sync::Arc;
 
-use anyhow::bail;
+use anyhow::{anyhow, bail};
 use futures_util::future::BoxFuture;
 use quorate_cluster::cluster::bootstrap::is_cluster_node;
 use quorate_cluster::cluster::control::{Control, SharedUnfit};
@@ -277,7 +277,9 @@ async fn start_single_node(
     if is_unused(options.engine.as_ref())? {
         guard.wait(waiting_for).await;
     }
-    RaftGroups::start(options).await.map_err(explain)
+    let groups = RaftGroups::start(options).await.map_err(explain)?;
+    groups.raise_groups().await.map_err(|unavailable| anyhow!(unavailable.0))?;
+    Ok(groups)
 }
 
 /// Adds the evaluator and the metrics to the API, and lets it answer forwarded requests.

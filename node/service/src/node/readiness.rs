@@ -51,6 +51,9 @@ pub(super) fn readiness(
             }
             if problems.blocking.is_empty() && !caught_up.load(Ordering::Relaxed) {
                 problems.blocking = missing_logs(groups.node(), &groups.statuses([]).await);
+                problems
+                    .blocking
+                    .extend(groups.shards().groups().filter_map(|shard| Some(groups.check_floor(shard).err()?.0)));
                 caught_up.store(problems.blocking.is_empty(), Ordering::Relaxed);
             }
             let peers = peers.filter(|_| !groups.is_refused());

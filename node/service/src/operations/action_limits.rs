@@ -35,7 +35,6 @@ impl Operations {
         process: &str,
     ) -> Result<ActionLimits, OperationError> {
         caller.check(process)?;
-        self.api.require_level(FeatureLevels::LIMITS).await?;
         let [org, name, by] = [&caller.org, process, &caller.id].map(str::to_owned);
         self.change_catalog(caller, id, CatalogCommand::ConfirmLimits { org, process: name, by }).await?;
         self.limits_of(&caller.org, process, &in_utc).await
@@ -56,7 +55,7 @@ impl Operations {
             return Ok(ActionLimits { complete: true, ..ActionLimits::default() });
         }
         let (counted, mut complete) = self.api.limit_usage(org, process, names.into_iter().collect()).await?;
-        if complete && self.api.has_level(FeatureLevels::MONEY).await? {
+        if complete {
             complete = Recount { api: &self.api, org, process }.is_running().await.is_ok_and(|is_running| !is_running);
         }
         let restored_at = restored_at.filter(|at| is_in_period(&controls.tools, *at, now));

@@ -39,9 +39,7 @@ impl Operations {
         if request.rights.cluster_status || request.rights.backup {
             self.server_operator(caller.shared())?;
         }
-        let level = if request.rights.starts.is_empty() { FeatureLevels::BINDINGS } else { FeatureLevels::CONTROLS };
         let mut key = read_request(hex(&id.request[..ID_BYTES]), request, self.api.clock().now())?;
-        self.api.require_level(level).await?;
         let unknown = self.add_other_name(&caller.org, &mut key).await?;
         let token = format!("{TOKEN_PREFIX}{}_{}", key.id, hex(&random_bytes::<32>()?));
         let command = CatalogCommand::CreateAgentKey {
@@ -72,7 +70,7 @@ impl Operations {
         let Some(other) = names::id_of(&catalog, org, &name)?.or(known.and_then(|row| row.address)) else {
             return Ok((!is_known).then_some(warning));
         };
-        if !other.contains(' ') && self.api.has_level(FeatureLevels::CONTROLS).await? {
+        if !other.contains(' ') {
             key.acts_for = Some(format!("{name} {other}"));
         }
         Ok(None)
@@ -105,7 +103,6 @@ impl Operations {
             let message = "key: must be the id of a key, with 16 characters; see quorate agent-keys list";
             return Err(OperationError::new(Code::NotFound, message));
         }
-        self.api.require_level(FeatureLevels::BINDINGS).await?;
         let command =
             CatalogCommand::RevokeAgentKey { org: caller.org.clone(), by: caller.id.clone(), key: key.to_owned() };
         self.change_catalog(caller, id, command).await?;

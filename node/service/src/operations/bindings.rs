@@ -75,7 +75,6 @@ impl Operations {
     }
 
     async fn change_bindings(&self, caller: &Caller, id: ChangeId, change: &Change) -> Result<Applied, OperationError> {
-        self.api.require_level(FeatureLevels::BINDINGS).await?;
         let catalog = self.catalog().await?;
         let mut applied = Applied { process: change.process.clone(), ..Applied::default() };
         let mut reply = executed(&catalog, id)?.filter(|_| !change.query.dry_run).transpose()?;

@@ -115,7 +115,7 @@ impl Operations {
         applied.version = present.latest.as_ref().map(|latest| latest.number);
         if let Some(draft) = &draft {
             let read = (self.read_process)(None, draft.source.as_bytes());
-            let issues = self.not_offered(&read, read::feature_level(catalog)?);
+            let issues = self.not_offered(&read);
             if !issues.is_empty() {
                 return Err(OperationError::invalid(
                     format!("This server cannot run the PROCESS.md of {name}."),
@@ -147,15 +147,6 @@ impl Operations {
             changes: applied.changes.clone(),
         };
         let plan = CheckedChange::new(catalog, caller, set)?;
-        if plan.needs_controls(&process) {
-            self.api.check_level(FeatureLevels::CONTROLS)?;
-        }
-        if file::needs_outcomes(&plan.set.bindings) {
-            self.api.check_level(FeatureLevels::OUTCOMES)?;
-        }
-        if plan.set.bindings.rules.controls.tools.needs_questions() {
-            self.api.check_level(FeatureLevels::QUESTIONS)?;
-        }
         applied.warnings.extend(open_older_versions(catalog, org, &process, &plan.set.bindings.rules)?);
         Ok(plan)
     }

@@ -30,14 +30,12 @@ impl Operations {
         caller: &Inspector,
         query: &UnsettledQuery,
     ) -> Result<UnsettledCalls, OperationError> {
-        self.api.require_level(FeatureLevels::OUTCOMES).await?;
         let (steps, next) = self.api.unsettled_calls(caller, query).await?;
         Ok(UnsettledCalls { items: steps.into_iter().flat_map(|step| step.calls).collect(), next })
     }
 
     /// Lists the calls of a run, and what a return or a rework does with each.
     pub async fn run_calls(&self, caller: &Inspector, run: &str) -> Result<RunCalls, OperationError> {
-        self.api.require_level(FeatureLevels::OUTCOMES).await?;
         Ok(self.api.run_calls(caller, run.parse().map_err(|_| run_not_found())?, None).await?)
     }
 
@@ -48,7 +46,6 @@ impl Operations {
         run: &str,
         query: &ActionsQuery,
     ) -> Result<RunActions, OperationError> {
-        self.api.require_level(FeatureLevels::ACTIONS).await?;
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         let number = |item: &str| {
             let id = item.parse::<WorkItemId>().ok().filter(|id| id.run == run);
@@ -67,7 +64,6 @@ impl Operations {
         run: &str,
         request: SettleCallRequest,
     ) -> Result<SettledCall, OperationError> {
-        self.api.require_level(FeatureLevels::OUTCOMES).await?;
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         let settlement = Box::new(settlement(&request)?);
         let step = request.step.clone();
@@ -132,7 +128,6 @@ impl Operations {
         item: &str,
         SkipActionRequest { snapshot, note }: SkipActionRequest,
     ) -> Result<FoundRun, OperationError> {
-        self.api.require_level(FeatureLevels::LIMITS).await?;
         self.decide_item(caller, id, item, snapshot, Decision::Skipped { note: required("note", &note)? }).await
     }
 
@@ -144,7 +139,6 @@ impl Operations {
         item: &str,
         MadeByHandRequest { snapshot, reference }: MadeByHandRequest,
     ) -> Result<FoundRun, OperationError> {
-        self.api.require_level(FeatureLevels::QUESTIONS).await?;
         let decision = Decision::MadeByHand { reference: required("reference", &reference)? };
         self.decide_item(caller, id, item, snapshot, decision).await
     }
@@ -157,7 +151,6 @@ impl Operations {
         item: &str,
         ApproveSomeRequest { snapshot, leave_out, note }: ApproveSomeRequest,
     ) -> Result<FoundRun, OperationError> {
-        self.api.require_level(FeatureLevels::AMENDMENTS).await?;
         let actions = BTreeSet::from_iter(leave_out).into_iter().collect();
         let decision = Decision::LeftOut { actions, note: optional_note(note)? };
         self.decide_item(caller, id, item, snapshot, decision).await
@@ -171,7 +164,6 @@ impl Operations {
         item: &str,
         CorrectRequest { snapshot, action, pointer, value, note }: CorrectRequest,
     ) -> Result<FoundRun, OperationError> {
-        self.api.require_level(FeatureLevels::AMENDMENTS).await?;
         let WorkItemId { run, number } = item_id(item)?;
         let shown = self.api.actions(caller, ActionsOf { run, item: Some(number) }).await?;
         if let Some(message) = self.mismatch(&shown, action, &pointer, &value) {
@@ -216,7 +208,6 @@ impl Operations {
         run: &str,
         FreeCallRequest { step, call, reason }: FreeCallRequest,
     ) -> Result<FreedCall, OperationError> {
-        self.api.require_level(FeatureLevels::TOOL_JOURNAL).await?;
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         check_reason(&reason)?;
         self.check_cannot_happen(caller, run, &step, call).await?;

@@ -18,7 +18,6 @@ impl Operations {
         run: &str,
         EndClaimRequest { step, holder, reason, dry_run }: EndClaimRequest,
     ) -> Result<EndedClaim, OperationError> {
-        self.api.require_level(FeatureLevels::GIVE_BACK).await?;
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         let ended = EndedClaim { run: run.to_string(), step: step.clone(), holder: None, dry_run };
         if dry_run {

@@ -116,11 +116,6 @@ impl Operations {
         node: u64,
     ) -> Result<Removed, OperationError> {
         self.refuse_single_node("It has no other node to remove.").await?;
-        if !self.api.has_level(FeatureLevels::FINAL_REMOVAL).await? {
-            let message = "A final removal is possible once the upgrade of the cluster is complete (see quorate cluster status). \
-                           Until then, restart the node without cluster.rejoin before you remove it.";
-            return Err(OperationError::new(Code::Conflict, message));
-        }
         // Both removals have the same route and no body, but one key must not stand for both.
         let id = ChangeId { body: id.body.map(|byte| !byte), ..id };
         self.change_cluster(id, caller, NodeCommand::RemoveFinally { node }).await?;

@@ -72,7 +72,6 @@ impl Operations {
         person: Assigned,
         absence: Option<Absence>,
     ) -> Result<GroupState, OperationError> {
-        self.api.require_level(FeatureLevels::REPAIRS).await?;
         let command = CatalogCommand::SetDeputy { org: caller.org.clone(), by: caller.id.clone(), person, absence };
         self.change_catalog(caller, id, command).await?;
         Ok(self.catalog().await?)

@@ -104,11 +104,6 @@ impl Operations {
             }
             Err(error) => return Err(error),
         }
-        self.api.require_level(FeatureLevels::DRAFT_BINDINGS).await.map_err(|refusal| {
-            refusal.with_issues(vec![
-                "quorate process apply publishes steps and bindings together, without a draft".to_owned(),
-            ])
-        })?;
         Ok(Some(own))
     }
 

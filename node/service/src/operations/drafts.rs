@@ -107,7 +107,7 @@ impl Operations {
                 bindings::of_draft(&catalog, &caller.org, name)?.map(|own| joint_hash(&row.draft, &own, &present));
             let bindings = hash.map(|hash| BindingsOfDraft { hash, ..BindingsOfDraft::default() });
             let imported_by_name = label(&catalog, &caller.org, &row.draft.by)?;
-            let draft = self.report(row, present.latest.as_ref(), None, read::feature_level(&catalog)?);
+            let draft = self.report(row, present.latest.as_ref(), None);
             items.push(Draft { imported_by_name, bindings, ..draft });
         }
         Ok(DraftPage { items, next })
@@ -132,7 +132,7 @@ impl Operations {
             imported_by_name: label(&catalog, org, &row.draft.by)?,
             bindings,
             unapproved_writes: unapproved_writes(&row.draft.process, &file.bindings.rules.controls),
-            ..self.report(row.clone(), latest.as_ref(), source.as_deref(), read::feature_level(&catalog)?)
+            ..self.report(row.clone(), latest.as_ref(), source.as_deref())
         };
         if draft.bindings.is_some() {
             for role in &mut draft.roles {
@@ -142,27 +142,17 @@ impl Operations {
         Ok(DraftPreview { draft, row, bindings: file })
     }
 
-    /// Requirements of the file that this server does not support at this feature level.
-    pub(super) fn not_offered(&self, file: &Result<(Document, Workflows), Vec<Issue>>, level: u32) -> Vec<String> {
-        let (document, workflows) = match file {
+    /// Requirements of the file that this server does not support.
+    pub(super) fn not_offered(&self, file: &Result<(Document, Workflows), Vec<Issue>>) -> Vec<String> {
+        let (document, _) = match file {
             Ok(file) => file,
             Err(issues) => return to_strings(issues),
         };
         let server = ServerCapabilities { profiles: &self.profiles, tools: &self.tools };
-        let mut issues = to_strings(&document.unsupported_features(&server));
-        let needed = FeatureLevels::WORKFLOWS;
-        if level < needed {
-            issues.extend(workflows.keys().filter_map(|id| document.process.step_index(id)).map(|index| {
-                format!(
-                    "steps[{index}].workflow: needs profile {WORKFLOW_PROFILE}, which this server offers from feature level \
-                     {needed} on; quorate cluster status says when that begins"
-                )
-            }));
-        }
-        issues
+        to_strings(&document.unsupported_features(&server))
     }
 
-    fn report(&self, row: DraftRow, latest: Option<&VersionRow>, source: Option<&str>, level: u32) -> Draft {
+    fn report(&self, row: DraftRow, latest: Option<&VersionRow>, source: Option<&str>) -> Draft {
         let DraftRow { draft, imported_at } = row;
         let process = &draft.process;
         let group = |role: &str| latest.and_then(|version| version.roles.get(role).cloned());
@@ -176,7 +166,7 @@ impl Operations {
             roles: roles.collect(),
             systems: process.systems.clone(),
             profiles: process.required_profiles().into_iter().chain(workflow).map(str::to_owned).collect(),
-            not_offered: self.not_offered(&file, level),
+            not_offered: self.not_offered(&file),
             warnings,
             latest_version: latest.map(|version| version.number),
             identical: latest.is_some_and(|version| version.hash == draft.hash),

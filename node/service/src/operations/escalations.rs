@@ -143,7 +143,6 @@ impl Operations {
         group: &str,
         request: ReturnGroupRequest,
     ) -> Result<ReturnedGroup, OperationError> {
-        self.api.require_level(FeatureLevels::GIVE_BACK).await?;
         let (until, limit) = check(group, &request)?;
         let ReturnGroupRequest { note, dry_run, .. } = request;
         let (mut items, mut read, mut is_past_until) = (Vec::new(), 0, false);

@@ -83,7 +83,6 @@ pub use drafts::{DraftPreview, PROFILES, profiles};
 pub use error::OperationError;
 pub use people::NewComment;
 pub use present_bindings::PresentBindings;
-pub use restore_checklist::unknown_announcements;
 
 use crate::api::{Api, Names};
 use crate::backup::Stores;
@@ -139,9 +138,7 @@ impl Operations {
     /// For a change that writes to several runs: refuses an id that was used with another body. The shards cannot do that, since
     /// the other body may name other runs.
     async fn reserve_change(&self, caller: &Caller, id: ChangeId) -> Result<(), OperationError> {
-        if self.api.has_level(FeatureLevels::RESERVED_CHANGES).await? {
-            self.change_catalog(caller, id, CatalogCommand::ReserveChange).await?;
-        }
+        self.change_catalog(caller, id, CatalogCommand::ReserveChange).await?;
         Ok(())
     }
 

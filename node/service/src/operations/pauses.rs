@@ -108,7 +108,6 @@ impl Operations {
             None => drop(Operator::new(caller.shared())?),
         }
         check_reason(&request.reason)?;
-        self.api.require_level(FeatureLevels::WRITE_PAUSES).await?;
         Ok(scope)
     }
 

@@ -35,7 +35,6 @@ impl Operations {
         run: RunId,
         new: NewComment,
     ) -> Result<(), OperationError> {
-        self.api.require_level(FeatureLevels::FOLLOW_UP).await?;
         let text = new.text.trim().replace("\r\n", "\n");
         let length = text.chars().count();
         if !(1..=COMMENT_CHARS_MAX).contains(&length) {
@@ -79,7 +78,6 @@ impl Operations {
         (item, snapshot): (String, String),
         count: u32,
     ) -> Result<(), OperationError> {
-        self.api.require_level(FeatureLevels::FOLLOW_UP).await?;
         let run = item_id(&item)?.run;
         let decide = Decide { run, work_item: item, snapshot, decision: Decision::ApprovedAmong { count } };
         Ok(self.api.repair_run(caller, id, run, Action::Decide(Box::new(decide))).await?)
@@ -93,7 +91,6 @@ impl Operations {
         source: String,
         bindings: Option<SuggestedBindings>,
     ) -> Result<(), OperationError> {
-        self.api.require_level(FeatureLevels::FOLLOW_UP).await?;
         let bindings_bytes =
             bindings.as_ref().map_or(0, |(SuggestedBindings::Text(text) | SuggestedBindings::Of(text))| text.len());
         if source.len() + bindings_bytes > SUGGESTION_BYTES_MAX {
@@ -110,7 +107,6 @@ impl Operations {
         let is_new = suggestions::source(&self.catalog().await?, &org, &process, &caller.id)?.is_none();
         let by = caller.id.clone();
         let command = if let Some(bindings) = bindings {
-            self.api.require_level(FeatureLevels::DRAFT_BINDINGS).await?;
             let suggested = Box::new(SuggestedFiles { source, bindings });
             CatalogCommand::SuggestWithBindings { org: org.clone(), process: process.clone(), by, suggested }
         } else {
@@ -146,7 +142,6 @@ impl Operations {
         by: String,
     ) -> Result<(), OperationError> {
         caller.check(&process)?;
-        self.api.require_level(FeatureLevels::FOLLOW_UP).await?;
         self.change_catalog(caller, id, CatalogCommand::Suggest { org: caller.org.clone(), process, by, source: None })
             .await
             .map(drop)

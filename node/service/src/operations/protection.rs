@@ -95,15 +95,6 @@ impl CheckedChange {
     pub(super) fn publishes(&self) -> bool {
         self.set.publish.is_some()
     }
-
-    /// Whether nodes of an earlier release could not read it, or would not apply its four-eyes rules.
-    pub(super) fn needs_controls(&self, process: &agentprocess::Process) -> bool {
-        let (before, after) = (&self.before.bindings.rules, &self.set.bindings.rules);
-        let names_work = |step: &agentprocess::Step| {
-            step.work().is_some() && after.four_eyes.contains_key(&step.id) && !before.four_eyes.contains_key(&step.id)
-        };
-        self.set.bindings.needs_controls() || process.steps.iter().any(names_work)
-    }
 }
 
 impl Operations {
@@ -116,7 +107,7 @@ impl Operations {
     ) -> Result<CatalogReply, OperationError> {
         let proposal = plan.proposal();
         // First, so that no crash or lost connection hides a change.
-        if !plan.weaker.is_empty() && self.api.has_level(FeatureLevels::CONTROLS).await? {
+        if !plan.weaker.is_empty() {
             self.tell_owners(caller, &plan, proposal.is_some()).await?;
         }
         let is_owner = plan.before.bindings.rules.access.owners.iter().any(|owner| rights::names(owner, caller));

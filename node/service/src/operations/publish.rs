@@ -135,7 +135,7 @@ impl Operations {
         let mut issues = role_issues(&draft.process, &roles);
         issues.extend(self.undeclared_groups(&caller.org, &roles));
         let file = (self.read_process)(None, draft.source.as_bytes());
-        issues.extend(self.not_offered(&file, read::feature_level(catalog)?));
+        issues.extend(self.not_offered(&file));
         if !issues.is_empty() {
             return Err(OperationError::invalid(
                 format!("{process} was not published. Fix all issues and try again."),
@@ -153,30 +153,19 @@ impl Operations {
             present.file.bindings.rules.controls.first_version = read.bindings.rules.controls.first_version;
         }
         let latest = present.latest.as_ref().map_or((0, 0), |latest| (latest.number, latest.mapping));
-        if self.api.check_level(FeatureLevels::BINDINGS).is_ok() {
-            return Ok(CatalogCommand::SetBindings(Box::new(SetBindings {
-                org: caller.org.clone(),
-                process: process.to_owned(),
-                by: caller.id.clone(),
-                // Fails if the process has got other bindings since the check above.
-                seen_number: Some(present.number),
-                seen_version: present.file.bindings.rules.controls.is_strict().then_some(latest),
-                publish: Some(draft.hash),
-                roles,
-                escalations,
-                bindings: present.file.bindings,
-                ..SetBindings::default()
-            })));
-        }
-        Ok(CatalogCommand::Publish {
+        Ok(CatalogCommand::SetBindings(Box::new(SetBindings {
             org: caller.org.clone(),
             process: process.to_owned(),
+            by: caller.id.clone(),
+            // Fails if the process has got other bindings since the check above.
+            seen_number: Some(present.number),
+            seen_version: present.file.bindings.rules.controls.is_strict().then_some(latest),
+            publish: Some(draft.hash),
             roles,
             escalations,
-            by: caller.id.clone(),
-            // Fails if another draft was imported since the checks above.
-            hash: Some(draft.hash),
-        })
+            bindings: present.file.bindings,
+            ..SetBindings::default()
+        })))
     }
 
     /// Issues for groups that are not in the organization's settings (ROLE-UNMAPPED).

@@ -79,7 +79,6 @@ impl Operations {
         id: ChangeId,
         request: ReassignRequest,
     ) -> Result<Reassignment, OperationError> {
-        self.api.require_level(FeatureLevels::REPAIRS).await?;
         let ReassignRequest { mut items, to, reason, dry_run } = request;
         if items.is_empty() || items.len() > WORK_ITEMS_MAX {
             return Err(invalid(format!("items: 1 to {WORK_ITEMS_MAX} ids are required")));

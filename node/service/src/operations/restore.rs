@@ -51,7 +51,6 @@ impl Operations {
         if !(1..=SKIPS_MAX).contains(&items.len()) {
             return Err(invalid(format!("Name 1 to {SKIPS_MAX} items.")));
         }
-        self.api.require_level(FeatureLevels::SKIPS).await?;
         let catalog = self.catalog().await?;
         if !held::is_held(&catalog)? {
             return Err(held::not_held().into());
@@ -89,7 +88,7 @@ impl Operations {
             return Err(released_already());
         }
         self.api.note(caller, "", "data_loss_accepted", Vec::from_iter(later)).await?;
-        self.end_pause(caller, id, true).await
+        self.end_pause(caller, id).await
     }
 
     /// Releases a held cluster although the address of the old one gives no clear answer.
@@ -102,7 +101,7 @@ impl Operations {
         if !self.take_over_stores(caller, TakeoverConsent::Replaces(replaces)).await? {
             return Err(released_already());
         }
-        self.end_pause(caller, id, true).await
+        self.end_pause(caller, id).await
     }
 
     /// Says so if the backup of the old cluster has gone on since the restore of this held cluster.
@@ -129,7 +128,7 @@ impl Operations {
         drop(catalog);
         if let Some((stores, takeover)) = self.stores.as_ref().zip(takeover).filter(|_| is_held) {
             let changes = stores.take_over(&takeover).await;
-            if changes.is_err() && self.api.has_level(FeatureLevels::EFFECTS).await? {
+            if changes.is_err() {
                 self.record_takeover(caller, vec![stores.refusal()]).await?;
             }
             self.record_takeover(caller, changes?).await?;

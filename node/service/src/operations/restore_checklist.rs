@@ -21,7 +21,6 @@ use tokio::time::timeout;
 
 use super::action_limits::unconfirmed_limits;
 use super::{Inspector, OperationError, Operations};
-use crate::backup::unknown_writes;
 
 const PAGES_MAX: usize = 100;
 /// Time limit for each of the checklist's four parts. All of them end within the minute that a command waits.
@@ -62,7 +61,6 @@ impl Operations {
 
         let mut tasks = Box::pin(self.tasks_of(caller, &restore)).await?;
         if let Ok(operator) = &operator {
-            warnings.retain(|warning| !row.problems.contains(warning));
             warnings.extend(self.restore_status(operator).await?.problems);
             let read = timeout(PART_LIMIT, Box::pin(self.add_organizations(&mut tasks, others, &restore))).await;
             tasks.note_failure("other organizations", read.ok());
@@ -70,8 +68,7 @@ impl Operations {
         if is_held {
             let repeats = restore.items.iter().filter(|item| item.repeat.is_some() && !item.is_skipped).count();
             if operator.is_ok() {
-                let obstacle = self.api.check_level(FeatureLevels::SKIPS).err().map(|refusal| refusal.message);
-                tasks.add(RestoreTask { count: repeats as u64, obstacle, ..RestoreTask::new(Kind::SkipRepeats, None) });
+                tasks.add(RestoreTask { count: repeats as u64, ..RestoreTask::new(Kind::SkipRepeats, None) });
             }
             let obstacle = operator.err().map(|refusal| refusal.message);
             tasks.add(RestoreTask { obstacle, ..RestoreTask::new(Kind::Release, None) });
@@ -80,10 +77,8 @@ impl Operations {
     }
 
     fn restore_warnings(&self, catalog: &dyn Read, caller: &Inspector) -> Result<Vec<String>, Fatal> {
-        let level = read::feature_level(catalog)?;
-        let mut warnings = Vec::from_iter(unknown_writes(level).or(unknown_announcements(level)).map(str::to_owned));
         let reason = self.api.block_reason().filter(|reason| *reason != BlockReason::Held);
-        warnings.extend(reason.map(BlockReason::sentence));
+        let mut warnings = Vec::from_iter(reason.map(BlockReason::sentence));
         let paused = pauses::get(catalog, &caller.org)?.pauses.into_keys();
         let own = paused.filter(|scope| scope.process().is_none_or(|process| caller.covers(process)));
         warnings.extend(own.map(|scope| scope.sentence()));
@@ -93,7 +88,6 @@ impl Operations {
     async fn tasks_of(&self, caller: &Inspector, restore: &Restore) -> Result<Tasks, OperationError> {
         let mut tasks = Tasks::default();
         let catalog = self.catalog().await?;
-        let level = read::feature_level(&catalog)?;
         for process in unconfirmed_limits(&catalog, &caller.org, self.api.clock().now())? {
             tasks.add(RestoreTask::new(Kind::ConfirmLimits, Some(&process)));
         }
@@ -103,16 +97,13 @@ impl Operations {
         drop(catalog);
         tasks.all.retain(|task| task.process.as_ref().is_some_and(|process| caller.covers(process)));
 
-        // Before that level, no step waits.
-        if level >= FeatureLevels::TOOL_JOURNAL {
-            let read = timeout(PART_LIMIT, self.add_calls(&mut tasks, caller, restore)).await;
-            tasks.has_unread_calls = !matches!(read, Ok(Ok(())));
-            tasks.note_failure("calls", read.ok());
-            let read = timeout(PART_LIMIT, self.add_runs(&mut tasks, caller)).await;
-            tasks.note_failure("runs", read.ok());
-            let read = timeout(PART_LIMIT, self.add_stopped_calls(&mut tasks, caller)).await;
-            tasks.note_failure("escalations", read.ok());
-        }
+        let read = timeout(PART_LIMIT, self.add_calls(&mut tasks, caller, restore)).await;
+        tasks.has_unread_calls = !matches!(read, Ok(Ok(())));
+        tasks.note_failure("calls", read.ok());
+        let read = timeout(PART_LIMIT, self.add_runs(&mut tasks, caller)).await;
+        tasks.note_failure("runs", read.ok());
+        let read = timeout(PART_LIMIT, self.add_stopped_calls(&mut tasks, caller)).await;
+        tasks.note_failure("escalations", read.ok());
         if let Err(refusal) = rights::change(caller).map_err(Refusal::from) {
             for task in &mut tasks.all {
                 task.obstacle.get_or_insert_with(|| refusal.message.clone());
@@ -199,14 +190,6 @@ impl Operations {
 
 fn too_many() -> OperationError {
     OperationError::new(Code::Conflict, "There are too many. The others show once these are done.")
-}
-
-/// What a restore cannot do for data of this feature level.
-pub fn unknown_announcements(feature_level: u32) -> Option<&'static str> {
-    (feature_level < FeatureLevels::STORES).then_some(
-        "These data are below feature level 6, so the calls after the end of the backup are not listed. A call with an intent record \
-         goes to a person when an agent retries it. Any other call is retried with the same idempotency key.",
-    )
 }
 
 impl Restore {

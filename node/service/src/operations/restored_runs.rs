@@ -23,7 +23,6 @@ impl Operations {
         caller: &Inspector,
         query: &RestoredQuery,
     ) -> Result<RestoredRuns, OperationError> {
-        self.require_confirmations().await?;
         Ok(self.api.restored_runs(caller, query).await?)
     }
 
@@ -35,7 +34,6 @@ impl Operations {
         request: ConfirmRuns,
     ) -> Result<ConfirmedRuns, OperationError> {
         check(&request)?;
-        self.require_confirmations().await?;
         let ConfirmRuns { runs, note, dry_run } = request;
         if !dry_run {
             self.reserve_change(caller, id).await?;
@@ -59,14 +57,6 @@ impl Operations {
             return Err(Refusal::new(Code::Forbidden, reason));
         }
         check_confirmable(found.iter().flat_map(|found| &found.steps).map(|step| step.needs_check))
-    }
-
-    async fn require_confirmations(&self) -> Result<(), Refusal> {
-        self.api.has_level(FeatureLevels::CONFIRMATIONS).await?;
-        self.api.check_level(FeatureLevels::CONFIRMATIONS).map_err(|mut refusal| {
-            refusal.message.push_str(". Until then, the steps of restored runs are in: quorate runs escalations");
-            refusal
-        })
     }
 }
 

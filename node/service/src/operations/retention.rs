@@ -19,10 +19,6 @@ const PAUSED: &str = "Deletion is paused on this server. Its operators can say w
 impl Operations {
     /// Shows how long runs are kept after their end, together with their files and request ids.
     pub async fn retention_times(&self, caller: &Auditor) -> Result<RetentionTimes, OperationError> {
-        // Nodes have not reported their rules yet.
-        if self.api.check_deletion_level().is_err() {
-            return Ok(times(&self.retention, &caller.org));
-        }
         Ok(times(&RetentionAgreement::read(&self.catalog().await?)?.rules, &caller.org))
     }
 
@@ -73,8 +69,8 @@ impl Operations {
         caller: &ServerOperator,
         id: ChangeId,
     ) -> Result<DeletionStatus, OperationError> {
-        let is_held = self.take_over_stores(caller, TakeoverConsent::None).await?;
-        self.end_pause(caller, id, is_held).await
+        self.take_over_stores(caller, TakeoverConsent::None).await?;
+        self.end_pause(caller, id).await
     }
 
     /// A held cluster must have taken over its stores.
@@ -82,12 +78,7 @@ impl Operations {
         &self,
         caller: &ServerOperator,
         id: ChangeId,
-        is_held: bool,
     ) -> Result<DeletionStatus, OperationError> {
-        if is_held && !self.api.has_level(FeatureLevels::AGREED_RETENTION).await? {
-            self.api.groups().propose(GroupId::Catalog, held::release_at_level_1()).await??;
-            return Ok(DeletionStatus { paused: None });
-        }
         let (org, by, now) = (caller.org.clone(), caller.id.clone(), self.api.clock().now());
         self.change_pause(caller, id, CatalogCommand::ResumeDeletion { org, by, now }).await
     }
@@ -98,7 +89,6 @@ impl Operations {
         id: ChangeId,
         command: CatalogCommand,
     ) -> Result<DeletionStatus, OperationError> {
-        self.api.require_deletion_level().await?;
         self.change_catalog(caller, id, command).await?;
         let paused = explain(&self.catalog().await?)?;
         tracing::warn!(is_paused = paused.is_some(), by = caller.id, org = caller.org, "changed the pause of deletion");

@@ -31,7 +31,6 @@ impl Operations {
 
     async fn readers(&self, caller: &Inspector, run: &str) -> Result<AccessReview, OperationError> {
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
-        self.api.require_level(FeatureLevels::BINDINGS).await?;
         self.api.find_run(caller, run).await?;
         let RunAccess { process, access, participants } =
             self.api.run_access(&caller.org, run).await?.ok_or_else(run_not_found)?;
@@ -103,7 +102,6 @@ impl Operations {
         let reader = Principal::parse(reader.trim()).filter(|reader| !matches!(reader, Principal::Through(..)));
         let reader = Box::new(reader.ok_or_else(issue)?);
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
-        self.api.require_level(FeatureLevels::CONTROLS).await?;
         self.api.repair_run(caller, id, run, Action::RemoveReader { run, reader, reason }).await?;
         Ok(typed(&self.api.find_run(caller, run).await?)?)
     }
@@ -115,7 +113,6 @@ impl Operations {
         id: ChangeId,
         EndSessionsRequest { person }: EndSessionsRequest,
     ) -> Result<EndedSessions, OperationError> {
-        self.api.require_level(FeatureLevels::CONTROLS).await?;
         let (catalog, org, name) = (self.catalog().await?, &caller.org, person.trim());
         let signed_in = known(&catalog, org, name)?.into_iter().max_by_key(|(id, row)| (id == name, row.seen_at));
         let person = match signed_in {

@@ -105,7 +105,6 @@ impl Operations {
 
     async fn owned_schedule(&self, caller: &Owner, process: &str, name: &str) -> Result<ScheduleId, OperationError> {
         caller.check(process)?;
-        self.api.require_level(FeatureLevels::BINDINGS).await?;
         Ok(ScheduleId { org: caller.org.clone(), process: process.to_owned(), name: name.to_owned() })
     }
 

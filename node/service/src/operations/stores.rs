@@ -49,7 +49,6 @@ impl Operations {
         id: ChangeId,
         MoveRequest { from, after }: MoveRequest,
     ) -> Result<MovedAnnouncements, OperationError> {
-        self.api.require_level(FeatureLevels::STORES).await?;
         let url = store_key(&from);
         if stores::history(&self.catalog().await?)?.stores.get(&url) == Some(&KnownStore::Moved) {
             return Ok(MovedAnnouncements { copied: 0, next: None });
@@ -68,7 +67,6 @@ impl Operations {
         id: ChangeId,
         ReclaimRequest { dry_run }: ReclaimRequest,
     ) -> Result<Reclaimed, OperationError> {
-        self.api.require_level(FeatureLevels::STORES).await?;
         let from = self.own_stores()?.reclaim(dry_run).await?;
         if !dry_run {
             self.change_stores(caller, id, StoreChange::UndoTakeover { cluster: from.clone() }).await?;
@@ -99,18 +97,9 @@ impl Operations {
         id: ChangeId,
         change: StoreChange,
     ) -> Result<(), OperationError> {
-        if self.api.has_level(FeatureLevels::STORES).await? {
-            let change = Box::new(Named(change));
-            let command = CatalogCommand::ChangeStores { org: caller.org.clone(), by: caller.id.clone(), change };
-            self.change_catalog(caller, id, command).await?;
-        } else {
-            let mut history = stores::history(&self.catalog().await?)?;
-            if let Some(note) = stores::audit_note(&history, &change) {
-                self.api.note(caller, "", &note.what, note.details).await?;
-            }
-            history.apply(&change);
-            self.api.groups().propose(GroupId::Catalog, stores::replace(&history)).await??;
-        }
+        let change = Box::new(Named(change));
+        let command = CatalogCommand::ChangeStores { org: caller.org.clone(), by: caller.id.clone(), change };
+        self.change_catalog(caller, id, command).await?;
         // Waits until this node's replica has the change.
         self.catalog().await?;
         self.own_stores()?.refresh();

@@ -16,7 +16,6 @@ impl Operations {
         item: &str,
         is_taken: bool,
     ) -> Result<FoundRun, OperationError> {
-        self.api.require_level(FeatureLevels::BINDINGS).await?;
         let item = item_id(item)?;
         let action = if is_taken { Action::TakeItem { item } } else { Action::ReleaseItem { item } };
         self.api.repair_run(caller, id, item.run, action).await?;

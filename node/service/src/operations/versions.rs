@@ -125,7 +125,6 @@ impl Operations {
         (process, version): (&str, u32),
         retired: bool,
     ) -> Result<Version, OperationError> {
-        self.api.require_level(FeatureLevels::REPAIRS).await?;
         let (org, by) = (caller.org.clone(), caller.id.clone());
         let change = CatalogCommand::RetireVersion { org, process: process.to_owned(), version, retired, by };
         self.change_catalog(caller, id, change).await?;

@@ -50,7 +50,6 @@ impl Operations {
 
     /// Whether runs of these organizations wait after a restore. `None` if that is unknown.
     async fn has_restored_runs(&self, organizations: Vec<String>) -> Option<bool> {
-        self.api.check_level(FeatureLevels::CONFIRMATIONS).ok()?;
         let pages = stream::iter(organizations).map(|org| async move {
             let query = RestoredQuery { limit: Some(1), ..RestoredQuery::default() };
             self.api.restored_runs(&Inspector::server(&org), &query).await

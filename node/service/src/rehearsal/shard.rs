@@ -74,7 +74,7 @@ impl Shard {
     }
 
     pub(super) fn apply(&mut self, command: ShardCommand) -> Result<Reply, MoveError> {
-        let level = FeatureLevels::SUPPORTED.newest;
+        let level = FeatureLevels::SERVED.newest;
         let entry = Entry { level, at: self.now, origin: 1, command: Command::Shard(command) };
         Ok(self.machine.apply(&mut self.store, &entry)??)
     }

@@ -57,12 +57,6 @@ fn check_start(status: &ClusterStatus, is_watching: bool) -> anyhow::Result<()> 
         leaderless == 0,
         "{leaderless} groups have no leader, so the drill does not start; see quorate cluster status"
     );
-    let can_erase =
-        status.feature_level.as_ref().is_some_and(|feature| feature.level >= FeatureLevels::AGREED_RETENTION);
-    ensure!(
-        can_erase,
-        "the cluster cannot erase the drill's runs before its upgrade is complete; see quorate cluster status"
-    );
     if is_watching {
         return Ok(());
     }

@@ -200,8 +200,8 @@ pub fn check_rows(store: &MemoryStore, state: &State) {
         }
         let Some(Event::Started(started)) = rows[0].events.first() else { panic!("a run without its start") };
         let place = RunsKey { started: head.started_at, run: head.run };
-        let level = quorate_statemachine::shard::read::feature_level(store).unwrap();
-        expected.extend(input_rows(&head.org, place, &started.inputs, level).map(|key| key.encode()));
+        let has_terms = quorate_statemachine::replay::SEARCH_TERMS.applies(store).unwrap();
+        expected.extend(input_rows(&head.org, place, &started.inputs, has_terms).map(|key| key.encode()));
         expected.extend(call_terms::list_rows(store, head).unwrap().iter().map(Key::encode));
         for place in state.failing.iter().filter(|place| place.run == head.run) {
             let step = &head.steps[place.position as usize];

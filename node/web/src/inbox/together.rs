@@ -48,9 +48,8 @@ pub(super) fn offers(
     (items, search): (&[&InboxItem], &str),
     versions: &Versions,
 ) -> Result<Vec<BatchLink>, PageError> {
-    let has_level = web.api.check_level(FeatureLevels::FOLLOW_UP).is_ok();
     let mut counts = BTreeMap::new();
-    for item in items.iter().filter(|item| has_level && Kind::of(item, versions) == Kind::Approval) {
+    for item in items.iter().filter(|item| Kind::of(item, versions) == Kind::Approval) {
         *counts.entry((&item.process, &item.step)).or_insert(0) += 1;
     }
     let mut offers = Vec::new();

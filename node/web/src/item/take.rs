@@ -43,7 +43,6 @@ impl DecisionEligibility {
         let is_assigned = item.may_decide(&visitor.caller) || rules.assignee_id.as_ref() == Some(&visitor.caller.id);
         let obstacle = rules.obstacle(&visitor.caller).filter(|_| is_assigned);
         let can_decide = is_assigned && obstacle.is_none();
-        let has_level = web.api.check_level(FeatureLevels::BINDINGS).is_ok();
         Ok(Self {
             can_decide,
             obstacle,
@@ -53,11 +52,11 @@ impl DecisionEligibility {
                 .iter()
                 .find(|question| question.item == item.view.id)
                 .map(|question| question.to.clone()),
-            can_ask: is_assigned && web.api.check_level(FeatureLevels::FOLLOW_UP).is_ok(),
+            can_ask: is_assigned,
             stop_request: run.stop_request,
             comments: run.comments.unwrap_or(0),
             needed_because: rules.needed_because,
-            can_take: can_decide && has_level && item.view.assigned_to.group.is_some(),
+            can_take: can_decide && item.view.assigned_to.group.is_some(),
             releases_to: rules.taken_from.filter(|_| is_assigned || visitor.owns(&run.process)),
         })
     }

@@ -176,13 +176,11 @@ pub(super) async fn bind(
     let frame = visitor.frame("The groups are saved", Section::Processes);
     let mut page =
         RolesChangedPage { frame, name: name.clone(), work: Vec::new(), versions: Vec::new(), request: new_request() };
-    if web.api.check_repair_level().is_ok() {
-        let others = read::versions(&catalog(&web).await?, &visitor.caller.org, &name, None, VERSIONS_MAX);
-        let others = others.map_err(|fatal| damaged(&fatal))?;
-        for (role, from) in &before.roles {
-            if let Some(to) = after.roles.get(role).filter(|to| *to != from) {
-                page.add(&web, &visitor, &others, [role, from, to]).await?;
-            }
+    let others = read::versions(&catalog(&web).await?, &visitor.caller.org, &name, None, VERSIONS_MAX);
+    let others = others.map_err(|fatal| damaged(&fatal))?;
+    for (role, from) in &before.roles {
+        if let Some(to) = after.roles.get(role).filter(|to| *to != from) {
+            page.add(&web, &visitor, &others, [role, from, to]).await?;
         }
     }
     if page.work.is_empty() && page.versions.is_empty() {

@@ -124,7 +124,7 @@ async fn show(
         zone: visitor.clock.zone_name().to_owned(),
         total: count.map(total),
         export: address("/runs.csv", &query, None),
-        limit: text_limit(web.api.groups().feature_level()),
+        limit: text_limit(),
         next: found.next.map(|cursor| address("/runs", &query, Some(&cursor))),
         cancel: cancel_address(&meant).filter(|_| visitor.owns(meant.process.as_deref().unwrap_or_default())),
         mine: with_query("/runs", [("person", visitor.name())]),
@@ -134,10 +134,7 @@ async fn show(
     }))
 }
 
-fn text_limit(level: u32) -> String {
-    if level < FeatureLevels::SEARCH_TERMS {
-        return "Until the upgrade of the server is complete, it covers the first 8 words of each input, and accents count.".to_owned();
-    }
+fn text_limit() -> String {
     format!(
         "It covers {TERMS_PER_RUN_MAX} different words of a run, from the start of each input, and {TERMS_PER_CALL_MAX} of each tool call. In Chinese and similar scripts, each letter counts as a word."
     )

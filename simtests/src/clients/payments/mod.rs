@@ -101,7 +101,7 @@ async fn play_runs(process: &'static str) {
 /// Whether the running nodes have the rules that the ledger expects.
 pub fn has_outcomes() -> bool {
     let nodes = world().nodes();
-    !nodes.is_empty() && nodes.iter().all(|node| node.api.check_level(FeatureLevels::OUTCOMES).is_ok())
+    !nodes.is_empty() && nodes.iter().all(|node| node.groups.feature_level() >= FeatureLevels::SERVED.oldest)
 }
 
 async fn pause() {

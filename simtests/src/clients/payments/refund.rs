@@ -40,8 +40,8 @@ pub fn action_rules() -> Rules {
 
 /// Starts a run that then waits for its approval.
 pub async fn start() -> Option<&'static str> {
-    dice().any(&world().nodes())?.api.check_level(FeatureLevels::TOOL_JOURNAL).ok()?;
-    let rules = if world().setup.has_actions && has_outcomes() { action_rules() } else { rules("assess") };
+    has_outcomes().then_some(())?;
+    let rules = if world().setup.has_actions { action_rules() } else { rules("assess") };
     Owner::publish(NAME, shape(), rules).await?;
     let run = start_run(json!({ "process": NAME, "inputs": {} })).await?;
     assess(run).await?;

@@ -2,7 +2,7 @@
 
 use quorate_proto::shard::{Action, Decide, Decision};
 use quorate_proto::tools::{CallAnswer, CallOutcome, Settlement};
-use quorate_statemachine::shard::questions::released::notes::SKIP_CHOICE;
+use quorate_statemachine::replay::questions::notes::SKIP_CHOICE;
 use serde_json::{Value, json};
 
 use super::claim::any_work;

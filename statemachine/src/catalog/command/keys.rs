@@ -9,6 +9,7 @@ use crate::catalog::apply::CommandResult;
 use crate::catalog::keys::Key;
 use crate::catalog::read;
 use crate::catalog::rows::{AuditAction, WithdrawnKeyRow};
+use crate::replay;
 use crate::store::{Fatal, Store};
 
 /// Adds a key, which signs from then on. Returns its number.
@@ -16,7 +17,7 @@ pub(in crate::catalog) fn add(store: &mut dyn Store, at: Timestamp, secret: [u8;
     // The newest key cannot be withdrawn, so no number is used again.
     let number = read::keys(store)?.last().map_or(1, |(last, _)| last + 1);
     store.put(Key::SigningKey(number).encode(), secret.to_vec());
-    if read::feature_level(store)? >= FeatureLevels::OUTCOMES {
+    if replay::KEY_DATES.applies(store)? {
         store.put(Key::SigningKeyAdded(number).encode(), codec::encode(&at));
     }
     Ok(number)

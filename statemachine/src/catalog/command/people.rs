@@ -13,6 +13,7 @@ use crate::catalog::apply::CommandResult;
 use crate::catalog::keys::{self, Key};
 use crate::catalog::read;
 use crate::catalog::rows::PersonRow;
+use crate::replay;
 use crate::store::{Fatal, Store};
 
 /// The maximum number of people in an organization.
@@ -30,7 +31,7 @@ pub(in crate::catalog) fn remember(
     choices: Option<&NoticeChoices>,
 ) -> Result<CommandResult, Fatal> {
     let known = read::person(store, org, id)?;
-    let has_room = if read::feature_level(store)? >= FeatureLevels::PEOPLE_INDEX {
+    let has_room = if replay::PEOPLE_INDEX.applies(store)? {
         index_sign_in(store, at, (org, id), known.as_ref())?
     } else {
         known.is_some() || forget_all_old(store, at, org)? < PEOPLE_MAX as usize

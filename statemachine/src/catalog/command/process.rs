@@ -11,6 +11,7 @@ use crate::catalog::apply::CommandResult;
 use crate::catalog::keys::{self, Key};
 use crate::catalog::rows::{AuditAction, AuditRow, DraftRow, HeadRow, VersionRow};
 use crate::catalog::{read, roles};
+use crate::replay;
 use crate::store::{Fatal, Store};
 
 /// A command of an operator about one process.
@@ -54,9 +55,9 @@ impl ProcessCommand<'_> {
         if let Some(changed) = refuse_changed_draft(&draft, seen) {
             return Ok(Err(changed));
         }
-        let level = read::feature_level(self.store)?;
-        let mut issues = roles::issues_at(level, &draft.process, roles);
-        if escalations.is_some_and(|group| !roles::is_group_at(level, group)) {
+        let allows_spaces = replay::GROUPS_WITH_SPACES.applies(self.store)?;
+        let mut issues = roles::issues_with(allows_spaces, &draft.process, roles);
+        if escalations.is_some_and(|group| !roles::is_group_with(allows_spaces, group)) {
             issues.push("escalations: not a group id".to_owned());
         }
         if !issues.is_empty() {
@@ -107,7 +108,7 @@ impl ProcessCommand<'_> {
                 format!("{process} is protected, so other groups need a second owner. Change roles in its bindings.");
             return Ok(Err(Refusal::new(Code::Forbidden, message)));
         }
-        let issues = roles::binding_issues(read::feature_level(self.store)?, &version.process, changes);
+        let issues = roles::binding_issues(replay::GROUPS_WITH_SPACES.applies(self.store)?, &version.process, changes);
         if !issues.is_empty() {
             return Ok(Err(Refusal::new(Code::Invalid, "The roles were not changed. Fix all issues and try again.")
                 .with_issues(issues)));

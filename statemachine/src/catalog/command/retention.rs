@@ -9,6 +9,7 @@ use super::process::ProcessCommand;
 use crate::catalog::keys::{self, Key, Tag};
 use crate::catalog::rows::{AuditAction, AuditRow, DeletionRow, Pause};
 use crate::catalog::{held, read, restore_log};
+use crate::replay;
 use crate::store::{Fatal, Store};
 
 type Done = Result<CatalogReply, Fatal>;
@@ -49,7 +50,7 @@ pub(in crate::catalog) fn resume(mut operator: ProcessCommand, now: Timestamp) -
         restore_log::add_release(&mut operator, &restore)?;
     }
     // Earlier releases end each pause, and all replicas must agree.
-    let keeps_pause = held::is_held(operator.store)? && read::feature_level(operator.store)? >= FeatureLevels::SKIPS;
+    let keeps_pause = held::is_held(operator.store)? && replay::PAUSE_AFTER_RELEASE.applies(operator.store)?;
     let pause = held::operators_pause(operator.store)?.filter(|_| keeps_pause);
     operator.store.put(Key::Deletion.encode(), codec::encode(&DeletionRow { confirmed: Some(now), pause }));
     operator.add_audit_row(AuditAction::DeletionResumed)?;

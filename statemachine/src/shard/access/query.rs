@@ -58,26 +58,19 @@ fn rule(query: &Query) -> Option<(&String, Rule<'_>)> {
         Query::Cases { org, runs } => (org, Rule::Runs(runs, |org, runs| Query::Cases { org, runs })),
         Query::FailedChecks { org, runs } => (org, Rule::Runs(runs, |org, runs| Query::FailedChecks { org, runs })),
         Query::Actions { org, of, bytes_max } => (org, Rule::Actions(of, *bytes_max)),
-        Query::Figures(scope) => (&scope.org, Rule::Figures(scope, QueryAnswer::Figures(FigureCounts::default()))),
         Query::ProcessFigures { scope, .. } => {
             (&scope.org, Rule::Figures(scope, QueryAnswer::ProcessFigures(ProcessCounts::default())))
         }
-        Query::FigureRuns { scope, .. } | Query::ProcessFigureRuns { scope, .. } => {
-            (&scope.org, Rule::Figures(scope, no_runs()))
-        }
+        Query::ProcessFigureRuns { scope, .. } => (&scope.org, Rule::Figures(scope, no_runs())),
         // These name their caller.
         Query::Work { .. }
         | Query::OldestStep { .. }
-        | Query::Inbox(_)
-        | Query::Questions(_)
+        | Query::Inbox { .. }
+        | Query::Questions { .. }
         | Query::FileRights { .. }
         | Query::ForReader { .. } => return None,
         // Their ids come from an answer for the reader or from a signed URL, or have passed `FileRights`.
-        Query::Inputs { .. }
-        | Query::Starters { .. }
-        | Query::Files { .. }
-        | Query::File { .. }
-        | Query::FileInfo { .. } => {
+        Query::Inputs { .. } | Query::Files { .. } | Query::File { .. } | Query::FileInfo { .. } => {
             return None;
         }
         // Their operations are only for those who read all runs in question.
@@ -85,14 +78,17 @@ fn rule(query: &Query) -> Option<(&String, Rule<'_>)> {
         | Query::Audit { .. }
         | Query::AuditBefore { .. }
         | Query::ExpiredRuns { .. }
-        | Query::Counters(_)
+        | Query::Counters { .. }
         | Query::Usage { .. }
         | Query::DeliveryCounts { .. }
         | Query::Webhooks { .. } => {
             return None;
         }
         // No caller sees their answers.
-        Query::Clock
+        Query::Clock {}
+        | Query::Unused22 {}
+        | Query::Unused24 {}
+        | Query::Unused25 {}
         | Query::RequestUsed { .. }
         | Query::RequestUsedOrMoved { .. }
         | Query::RequestRecorded { .. }
@@ -104,8 +100,7 @@ fn rule(query: &Query) -> Option<(&String, Rule<'_>)> {
     })
 }
 
-/// Whether a query could show restricted runs, and does not say to whom. A node sends such a query until it learns of the feature
-/// level.
+/// Whether a query could show restricted runs, and does not say to whom.
 pub fn lacks_reader(store: &dyn Read, query: &Query) -> Result<bool, Fatal> {
     rule(query).map_or(Ok(false), |(org, _)| has_restricted(store, org))
 }

@@ -10,6 +10,7 @@ use std::ops::Range;
 use quorate_proto::bindings::{Access, Principal};
 use quorate_proto::{Assigned, FeatureLevels, RunId, RunsKey, codec};
 
+use crate::replay;
 use crate::shard::lists::list::listed_head;
 use crate::shard::lists::run_lists::place_of;
 use crate::shard::run::change::WriteBatch;
@@ -57,7 +58,7 @@ pub fn of_run(store: &dyn Read, org: &str, run: RunId) -> Result<Participants, F
 pub(crate) fn present(store: &dyn Read, head: &Head) -> Result<Participants, Fatal> {
     let mut participants = of(store, head)?;
     if let Some(address @ Assigned::Person(_)) = &head.initiator
-        && read::feature_level(store)? >= FeatureLevels::CONTROLS
+        && replay::REQUESTER_BY_ID.applies(store)?
     {
         participants.remove(&principal(address));
     }

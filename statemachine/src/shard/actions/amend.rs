@@ -17,8 +17,9 @@ use super::plan::{self, Action, Plan};
 use super::propose::Proposal;
 use super::state::State;
 use super::voiding::VoidedApprovals;
-use super::{completion, correction, judge, level_6, references, shown};
+use super::{completion, correction, judge, references, shown};
 use crate::gates::following;
+use crate::replay;
 use crate::shard::refuse::{self, CommandError};
 use crate::shard::rules;
 use crate::shard::run::advance::position;
@@ -217,8 +218,8 @@ impl AmendableApproval {
         };
         let old = Value::from(action.call.arguments.clone());
         let new = correction::corrected(rule, &old, pointer, typed).map_err(invalid)?;
-        if read::feature_level(facts.store())? < FeatureLevels::EFFECTS {
-            level_6::check_correction(self.definition(action), &new, pointer).map_err(invalid)?;
+        if !replay::CORRECTIONS_CHECKED_BY_NODE.applies(facts.store())? {
+            replay::level_6::check_correction(self.definition(action), &new, pointer).map_err(invalid)?;
         }
         if value_bytes(&new) > ACTION_BYTES_MAX {
             return Err(invalid(format!("The arguments of an action have at most {} KiB.", ACTION_BYTES_MAX >> 10)));

@@ -14,6 +14,7 @@ use quorate_proto::tools::ToolCall;
 use super::make;
 use super::plan::{Action, ActionRow, Plan};
 use super::state::State;
+use crate::replay;
 use crate::shard::rules;
 use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
@@ -25,7 +26,7 @@ pub(crate) fn is_possible(change: &Change, step: StepIndex, number: u32) -> Resu
     let (facts, id) = (Facts::of(change), &change.process().steps[step].id);
     let Some(action) = super::unfinished(facts, step, number)? else { return Ok(false) };
     let rules = rules::tools(change.store, &change.head.org, &change.head.process)?;
-    Ok(read::feature_level(change.store)? >= FeatureLevels::QUESTIONS
+    Ok(replay::BY_HAND.applies(change.store)?
         && matches!(State::of(facts, &action.row)?, State::Open)
         && rules.rule(id, &action.call.tool).is_some_and(|rule| rule.action().is_some())
         && Calls::in_change(change, step)?.rows.iter().all(|row| !row.details.is_unsettled))
@@ -49,7 +50,7 @@ pub(crate) fn record(
     let call = ToolCall { arguments: arguments.as_object().cloned().unwrap_or_default(), ..action.call.clone() };
     let mut new = make::new_call(change, &rules, &Plan::of(facts)?, step, &action, call, person)?;
     if let Some((rule, Question::StoppedCall(stopped))) = new.rule.as_mut().zip(question)
-        && read::feature_level(change.store)? >= FeatureLevels::EFFECTS
+        && replay::BY_HAND_NAMES_LIMITS.applies(change.store)?
     {
         let limits = stopped.causes.iter().filter_map(|cause| match cause {
             StopCause::Limit { name, .. } => Some(name),

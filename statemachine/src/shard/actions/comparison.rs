@@ -12,6 +12,7 @@ use quorate_proto::question::{DefinitionDoubt, MovedDestination};
 use quorate_views::actions::Definition;
 
 use super::context::Context;
+use crate::replay;
 use crate::shard::run::gates::Facts;
 use crate::shard::storage::read;
 use crate::store::Fatal;
@@ -34,7 +35,7 @@ pub fn with_destination(schema: &str, destination: &str) -> String {
 impl<'a> Comparison<'a> {
     pub(super) fn of(facts: Facts<'_>, tool: &str, stated: Option<&'a str>) -> Result<Self, Fatal> {
         let context = Context::of(facts)?;
-        let has_destinations = read::feature_level(facts.store())? >= FeatureLevels::EFFECTS;
+        let has_destinations = replay::DESTINATIONS.applies(facts.store())?;
         let Some((schema, to)) = stated.and_then(|text| text.split_once('\n')).filter(|_| has_destinations) else {
             return Ok(Self::of_schema(facts, context.has_definition(tool), stated));
         };

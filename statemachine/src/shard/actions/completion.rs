@@ -13,6 +13,7 @@ use super::plan::{Action, List, Plan};
 use super::state::State;
 use super::{judge, references, state};
 use crate::gates::following;
+use crate::replay;
 use crate::shard::rules;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
@@ -65,7 +66,7 @@ fn of_draft(facts: Facts<'_>, rules: &ToolRules, plan: &Plan, draft: &List) -> R
         let Action { call, row, .. } = Action::of(facts, number)?;
         if let Some(why) = references::check(&call.arguments.into(), &|action| earlier.contains(&action)) {
             // A finished action needs no result any more. It can refer to a corrected action of an earlier round.
-            let is_exempt = read::feature_level(facts.store())? >= FeatureLevels::EFFECTS;
+            let is_exempt = replay::FINISHED_NEEDS_NO_RESULT.applies(facts.store())?;
             if !(is_exempt && State::of(facts, &row)?.is_finished()) {
                 issues.push(format!("Withdraw action {number}. {why}"));
             }

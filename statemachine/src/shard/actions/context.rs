@@ -10,6 +10,7 @@ use quorate_proto::tools::ToolCall;
 use quorate_proto::{FeatureLevels, RunId};
 use serde::{Deserialize, Serialize};
 
+use crate::replay;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Amendment, Event, ToolEvent};
 use crate::shard::run::gates::Facts;
@@ -59,7 +60,7 @@ impl Context {
     pub(crate) fn takes_definition(store: &dyn Read, run: RunId, tool: &str) -> Result<bool, Fatal> {
         let known = Self::stored(store, run)?.definitions;
         let has_room = known.len() < DEFINITIONS_MAX && !known.contains_key(tool);
-        Ok(has_room && read::feature_level(store)? >= FeatureLevels::AMENDMENTS)
+        Ok(has_room && replay::TOOL_DEFINITIONS.applies(store)?)
     }
 
     pub(super) fn has_definition(&self, tool: &str) -> bool {

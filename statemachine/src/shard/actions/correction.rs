@@ -49,6 +49,6 @@ pub(super) fn corrected(rule: &ActionRule, arguments: &Value, pointer: &str, typ
     Ok(corrected)
 }
 
-pub(super) fn is_whole(number: &str) -> bool {
+pub(crate) fn is_whole(number: &str) -> bool {
     number.trim_start_matches('-').bytes().all(|byte| byte.is_ascii_digit())
 }

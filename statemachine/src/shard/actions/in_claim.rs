@@ -33,11 +33,10 @@ pub(crate) fn of_claim(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Re
     }
     let proposed = rules.actions().filter(|bound| bound.action.proposed_in.contains(id));
     let reads = rules.actions().filter(|bound| !bound.action.reads_if.0.is_empty()).map(|bound| bound.tool);
-    let level = read::feature_level(facts.store())?;
     let mut view = StepActions {
         propose: proposed.map(|bound| (bound.tool.to_owned(), bound.rule.view())).collect(),
         reads: reads.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect(),
-        binds_destinations: level >= FeatureLevels::EFFECTS,
+        binds_destinations: true,
         follows_settlement: !queue.is_empty() && follows_settlement(facts, step)?,
         ..StepActions::default()
     };
@@ -48,14 +47,11 @@ pub(crate) fn of_claim(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Re
         }
         view.make = Some(make);
     }
-    if level >= FeatureLevels::AMENDMENTS {
-        let context = Context::of(facts)?;
-        let mut teller =
-            ClaimViewBuilder { facts, rules, context: &context, position, bytes_left: ARGUMENTS_BYTES_MAX };
-        let rejections = teller.rejections()?;
-        view.decisions = [teller.amendments()?, rejections].concat();
-        view.definitions = Some(context.definitions(facts)?);
-    }
+    let context = Context::of(facts)?;
+    let mut teller = ClaimViewBuilder { facts, rules, context: &context, position, bytes_left: ARGUMENTS_BYTES_MAX };
+    let rejections = teller.rejections()?;
+    view.decisions = [teller.amendments()?, rejections].concat();
+    view.definitions = Some(context.definitions(facts)?);
     Ok(Some(view))
 }
 

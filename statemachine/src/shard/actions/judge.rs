@@ -21,6 +21,7 @@ use sha2::{Digest, Sha256};
 use super::context::Context;
 use super::plan::{Action, ActionRow, Plan};
 use super::sentences::EvaluatedCheck;
+use crate::replay;
 use crate::shard::rules;
 use crate::shard::run::gates::Facts;
 use crate::shard::storage::read;
@@ -104,7 +105,7 @@ pub(crate) fn only_reads(facts: Facts<'_>, rule: &ActionRule, call: &ToolCall) -
     if !call.hashed.is_empty() {
         return Ok(false);
     }
-    rule.only_reads(&call.arguments.clone().into(), read::feature_level(facts.store())?, |path| facts.value(path))
+    rule.only_reads(&call.arguments.clone().into(), replay::reading_rules(facts.store())?, |path| facts.value(path))
 }
 
 fn violations(facts: Facts<'_>, tool: &str, rule: &ActionRule, calls: &Calls) -> Result<Vec<Violation>, Fatal> {
@@ -164,7 +165,7 @@ impl Calls {
         operand: Option<&Value>,
         is_summed: bool,
     ) -> Result<Vec<Finding>, Fatal> {
-        let reading = rule.reading(&check.pointer, read::feature_level(facts.store())?);
+        let reading = rule.reading(&check.pointer, replay::reading_rules(facts.store())?);
         Ok(if is_summed {
             reading.judge_sums(check, operand, &self.queued.iter().chain(&self.earlier).collect::<Vec<_>>())
         } else {
@@ -216,9 +217,9 @@ pub(crate) fn explain(facts: Facts<'_>, made_in: StepIndex, approval: &str) -> R
 /// amendment, which drops the stored judgements. So does the end of a skip.
 pub(super) fn basis(facts: Facts<'_>, rules: &ToolRules) -> Result<[u8; 16], Fatal> {
     let mut bytes = codec::encode(&(rules, facts.head.completions));
-    // The same rules read some values in another way from this level on.
-    if read::feature_level(facts.store())? >= FeatureLevels::MONEY {
-        bytes.extend(FeatureLevels::MONEY.to_be_bytes());
+    // The same rules read some values in another way since then.
+    if replay::MONEY.applies(facts.store())? {
+        bytes.extend(replay::MONEY.level().to_be_bytes());
     }
     let digest = Sha256::digest(bytes);
     Ok(std::array::from_fn(|index| digest[index]))

@@ -15,8 +15,8 @@ use super::comparison::Comparison;
 use super::plan::{Action, ActionRow, Plan, Progress};
 use super::state::State;
 use super::{effects, expiry, judge, references, skip, tiers};
+use crate::replay;
 use crate::shard::questions::ask::ask;
-use crate::shard::questions::released::level_6;
 use crate::shard::questions::waivers::{self, Waiver, Waivers};
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
@@ -202,7 +202,7 @@ fn doubt(
     schema: Option<&str>,
 ) -> Result<Option<Question>, Fatal> {
     let (facts, step) = (Facts::of(change), action.row.made_in as StepIndex);
-    let has_effects = read::feature_level(change.store)? >= FeatureLevels::EFFECTS;
+    let has_effects = replay::EARLIER_EFFECTS.applies(change.store)?;
     // This comes first, since each other question lets her make the action by hand.
     if has_effects && let Some(question) = earlier_effects(change, plan, action)? {
         return Ok(Some(question));
@@ -210,7 +210,7 @@ fn doubt(
     let Comparison { hash, doubt: definition, moved } = Comparison::of(facts, &action.call.tool, schema)?;
     let is_changed =
         definition.is_some() || moved.is_some() || (action.schema.is_some() && action.schema.as_deref() != hash);
-    let is_passed_over = !has_effects && level_6::was_passed_over(facts, &action.row);
+    let is_passed_over = !has_effects && replay::level_6::was_passed_over(facts, &action.row);
     let expiring = rule.action().and_then(|rule| Some((rule, rule.valid_for?)));
     if !is_changed && !is_passed_over && expiring.is_none() {
         return Ok(None);
@@ -306,8 +306,8 @@ pub(crate) fn new_call(
     recorded_rule.action = Raw::new(action.number.into());
     let is_approved = add_approvals(change, rules, plan, of_action, action, &mut recorded_rule)?;
     // `audit verify` must read the arguments as the shard did.
-    if of_action.checks().next().is_some() && read::feature_level(change.store)? >= FeatureLevels::MONEY {
-        recorded_rule.level = Raw::new(FeatureLevels::MONEY.into());
+    if of_action.checks().next().is_some() && replay::MONEY.applies(change.store)? {
+        recorded_rule.level = Raw::new(replay::MONEY.level().into());
     }
     debug_assert!(!State::of(Facts::of(change), &action.row)?.is_finished(), "an action begins twice");
     let mut row = CallRow::new(change, step, rules, &call, Some(Try { number: 1, is_program: false }), by)?;

@@ -16,7 +16,6 @@ pub(crate) mod effects;
 mod expiry;
 pub(crate) mod in_claim;
 pub(crate) mod judge;
-mod level_6;
 pub(crate) mod lineage;
 pub(crate) mod make;
 mod names;

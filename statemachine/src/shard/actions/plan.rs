@@ -33,7 +33,7 @@ pub struct Plan {
     pub(crate) shown: BTreeMap<u32, (u32, Pointer)>,
     /// The progress of making actions, by the position of the making step.
     pub(crate) progress: BTreeMap<u32, Progress>,
-    /// Only [`subjects`](crate::shard::questions::released::subjects) uses this and the next field.
+    /// Only [`subjects`](crate::replay::questions::subjects) uses this and the next field.
     pub(crate) questions: BTreeMap<String, u64>,
     pub(crate) allowed_by: BTreeMap<String, String>,
 }

@@ -9,6 +9,7 @@ use sha2::{Digest, Sha256};
 
 use super::plan::{self, Action, ActionRow, List, Plan};
 use super::{judge, lineage, references};
+use crate::replay;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
@@ -72,7 +73,7 @@ pub(crate) fn add(
     let number = present(proposed);
     // The same call can have its keys in another order, and people may have approved the one in the list of another step.
     let is_fixed = plan.fixed_for(Facts::of(change), |_| true).contains(&number);
-    if number != proposed || (is_fixed && read::feature_level(change.store)? >= FeatureLevels::EFFECTS) {
+    if number != proposed || (is_fixed && replay::APPROVED_KEY_ORDER.applies(change.store)?) {
         let Action { call, copy, .. } = Action::of(Facts::of(change), number)?;
         proposal = Proposal { call, copy, ..proposal };
     }

@@ -18,6 +18,7 @@ use super::plan::{Action, Plan};
 use super::secrets;
 use super::state::{self, State};
 use crate::gates::following;
+use crate::replay;
 use crate::shard::rules;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
@@ -34,7 +35,7 @@ const TEXT_BYTES_MAX: usize = 8 * 1024;
 pub(super) fn record(change: &mut Change, plan: &mut Plan, approval: StepIndex, item: u32) -> Result<bool, Fatal> {
     let rules = rules::tools(change.store, &change.head.org, &change.head.process)?;
     let is_needless = rules.is_empty() && plan.last == 0 && plan.shown.is_empty();
-    if is_needless || read::feature_level(change.store)? < FeatureLevels::ACTIONS {
+    if is_needless || !replay::SHOWN_CALLS.applies(change.store)? {
         return Ok(false);
     }
     let facts = Facts::of(change);
@@ -51,7 +52,7 @@ pub(super) fn record_question(
     item: u32,
     question: &Question,
 ) -> Result<bool, Fatal> {
-    if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
+    if !replay::QUESTIONS.applies(change.store)? {
         return Ok(false);
     }
     let (facts, rules) = (Facts::of(change), rules::tools(change.store, &change.head.org, &change.head.process)?);
@@ -63,7 +64,7 @@ pub(super) fn record_question(
     earlier.retain(|number| !shown.actions.contains(number));
     shown.text = text(facts, QUESTION_HEADING, &shown, &earlier, &BTreeSet::new())?;
     // The text is stored, so it must not have what may be a secret. Only the page shows those values.
-    if read::feature_level(change.store)? >= FeatureLevels::EFFECTS
+    if replay::NO_TEXT_WITH_POSSIBLE_SECRETS.applies(change.store)?
         && masks_by_unconfirmed_definition(facts, &shown, question)?
     {
         shown.text = None;
@@ -122,7 +123,7 @@ pub(super) fn of_question(
 /// Records what a just given approval showed, if its work item had opened without a record. Its page showed the current rules.
 pub(super) fn record_late(change: &mut Change, plan: &mut Plan, approval: StepIndex, item: u32) -> Result<bool, Fatal> {
     let rules = rules::tools(change.store, &change.head.org, &change.head.process)?;
-    if rules.is_empty() || read::feature_level(change.store)? < FeatureLevels::ACTIONS {
+    if rules.is_empty() || !replay::SHOWN_CALLS.applies(change.store)? {
         return Ok(false);
     }
     let shown = at_present(Facts::of(change), &rules, change.gates()?, &Plan::default(), approval, item);

@@ -8,7 +8,8 @@ use quorate_proto::FeatureLevels;
 
 use super::plan::{Action, ActionRow, Plan};
 use super::state::State;
-use crate::shard::questions::released::subjects;
+use crate::replay;
+use crate::replay::questions::subjects;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
@@ -53,7 +54,7 @@ pub(crate) fn record(change: &mut Change, step: StepIndex, action: u32, note: &s
 /// Undoes the skip of an action whose call has happened after all. The sums of its step had left it out.
 pub(crate) fn unmark(change: &mut Change, action: u32) -> Result<(), Fatal> {
     let row = ActionRow::of(Facts::of(change), action)?;
-    if !row.is_skipped || read::feature_level(change.store)? < FeatureLevels::EFFECTS {
+    if !row.is_skipped || !replay::SKIP_UNDONE.applies(change.store)? {
         return Ok(());
     }
     ActionRow { is_skipped: false, ..row }.store(change, action);

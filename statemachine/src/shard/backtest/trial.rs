@@ -47,7 +47,7 @@ impl Draft {
         let process = &definition.process;
         let step = process.step_index(step).filter(|step| process.steps[*step].kind_name() == "agent")?;
         let (mut store, org, process) = (MemoryStore::default(), String::new(), process.name.clone());
-        store.put(Key::FeatureLevel.encode(), codec::encode(&FeatureLevels::SUPPORTED.newest));
+        store.put(Key::FeatureLevel.encode(), codec::encode(&FeatureLevels::SERVED.newest));
         store.put(
             Key::Gates { org: org.clone(), process: process.clone() }.encode(),
             codec::encode(&controls.all_gates()),

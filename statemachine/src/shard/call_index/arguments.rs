@@ -7,6 +7,7 @@ use quorate_proto::tools::{ToolCall, ToolRules};
 use quorate_proto::{FeatureLevels, codec};
 use quorate_views::held_call::HeldCallInputs;
 
+use crate::replay;
 use crate::shard::actions::context::Context;
 use crate::shard::actions::secrets;
 use crate::shard::lists::call_terms;
@@ -34,7 +35,7 @@ fn add_rows(change: &Change, writes: &mut WriteBatch) -> Result<BTreeSet<String>
     let Some((revision, row)) = &journal.pending else { return Ok(terms) };
     let held = if let Some(Event::Started(started)) = row.events.first() { held_call(&started.inputs) } else { None };
     let calls: Vec<_> = row.events.iter().filter_map(call_in).collect();
-    if (calls.is_empty() && held.is_none()) || read::feature_level(*store)? < FeatureLevels::AMENDMENTS {
+    if (calls.is_empty() && held.is_none()) || !replay::CALL_TERMS.applies(*store)? {
         return Ok(terms);
     }
     let rules = rules::tools(*store, &head.org, &head.process)?;

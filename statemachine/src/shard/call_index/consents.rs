@@ -13,6 +13,7 @@ use quorate_proto::views::{AuditEntry, CallConsent, RecordedRule};
 use quorate_proto::{FeatureLevels, share_name};
 use quorate_views::Raw;
 
+use crate::replay;
 use crate::shard::actions::plan::Plan;
 use crate::shard::people::four_eyes;
 use crate::shard::questions::waivers::{StoredAnswer, Waivers};
@@ -23,7 +24,7 @@ use crate::shard::tools::announced;
 use crate::store::Fatal;
 
 #[derive(Default)]
-pub(super) struct Consents {
+pub(crate) struct Consents {
     /// The people who have approved the call, renewed that, or let it pass a limit. The requester is here after any of her answers.
     approvers: BTreeSet<String>,
     /// The approvals and answers that allowed the call. `None` below feature level 7.
@@ -45,12 +46,12 @@ enum Subject {
 
 impl Consents {
     /// Collects the consents of a call that begins now with this recorded rule.
-    pub(super) fn of(change: &Change, step: u32, rule: Option<&RecordedRule>) -> Result<Self, Fatal> {
+    pub(crate) fn of(change: &Change, step: u32, rule: Option<&RecordedRule>) -> Result<Self, Fatal> {
         let facts = Facts::of(change);
-        let has_level = read::feature_level(change.store)? >= FeatureLevels::EFFECTS;
+        let has_consents = replay::CONSENTS.applies(change.store)?;
         let mut all = approvals(change, step, rule)?;
         // The answers in this cluster have not caused the call of another one.
-        if has_level && rule.and_then(announced::time).is_none() {
+        if has_consents && rule.and_then(announced::time).is_none() {
             let waivers = Waivers::of(facts, &Plan::of(facts)?, step as StepIndex)?;
             all.extend(renewals(facts, &waivers, step, rule)?);
             all.extend(answers(facts, &waivers, step, rule));
@@ -63,12 +64,12 @@ impl Consents {
         approvers.extend(rule.into_iter().flat_map(RecordedRule::overriders).map(str::to_owned));
         let mut found = Self::of_approvers(change, approvers)?;
         found.is_by_requester |= all.iter().any(is_of_requester);
-        found.all = has_level.then_some(all);
+        found.all = has_consents.then_some(all);
         Ok(found)
     }
 
     /// Builds the consents of a call of which only the approvers are known.
-    pub(super) fn of_approvers(change: &Change, approvers: BTreeSet<String>) -> Result<Self, Fatal> {
+    pub(crate) fn of_approvers(change: &Change, approvers: BTreeSet<String>) -> Result<Self, Fatal> {
         let requester = four_eyes::requester(change.store, &change.head)?;
         let mut is_by_requester = false;
         for approver in &approvers {
@@ -79,11 +80,11 @@ impl Consents {
     }
 
     /// The identity ids by which the list of calls finds it.
-    pub(super) fn people(&self) -> BTreeSet<&String> {
+    pub(crate) fn people(&self) -> BTreeSet<&String> {
         self.approvers.iter().chain(self.all.iter().flatten().map(|consent| &consent.by)).collect()
     }
 
-    pub(super) fn add_to(&self, entry: &mut AuditEntry) {
+    pub(crate) fn add_to(&self, entry: &mut AuditEntry) {
         entry.approved_by = Raw::new(self.approvers.iter().cloned().collect());
         entry.same_person = Some(self.is_by_requester);
         entry.consents = self.all.as_ref().map(|all| all.iter().map(Consent::view).collect()).into();
@@ -120,7 +121,7 @@ fn answers(facts: Facts<'_>, waivers: &Waivers, step: u32, rule: Option<&Recorde
 }
 
 /// The ids of the approvals that the recorded rule of a call names. That of an action counts only if it has shown the action.
-pub(super) fn named_approvals(rule: &RecordedRule) -> BTreeSet<&str> {
+pub(crate) fn named_approvals(rule: &RecordedRule) -> BTreeSet<&str> {
     let mut ids: BTreeSet<_> = rule.also_approved_in.texts().collect();
     if rule.action.is_present() {
         ids.extend(rule.approved_in.texts());

@@ -26,20 +26,20 @@ use crate::shard::tools::{CallRow, conceal, timeline};
 use crate::store::{Fatal, Read};
 
 /// An event of a journal, with what its entry needs.
-pub(super) struct NewEntry<'a> {
-    pub(super) revision: u64,
-    pub(super) at: Timestamp,
-    pub(super) by: &'a str,
-    pub(super) step: u32,
-    pub(super) event: &'a ToolEvent,
+pub(crate) struct NewEntry<'a> {
+    pub(crate) revision: u64,
+    pub(crate) at: Timestamp,
+    pub(crate) by: &'a str,
+    pub(crate) step: u32,
+    pub(crate) event: &'a ToolEvent,
     /// The call's row, or `None` for a refused call.
-    pub(super) call: Option<&'a CallRow>,
+    pub(crate) call: Option<&'a CallRow>,
     /// The consents, only for a call that begins.
-    pub(super) consents: Consents,
+    pub(crate) consents: Consents,
     /// The result of [`answer_of_requester`].
-    pub(super) answered: Option<Answered>,
+    pub(crate) answered: Option<Answered>,
     /// The words by which the call is found.
-    pub(super) terms: BTreeSet<String>,
+    pub(crate) terms: BTreeSet<String>,
 }
 
 /// The number of the call that the event begins, ends or settles.
@@ -69,7 +69,7 @@ pub(super) fn call_number(event: &ToolEvent) -> Option<u32> {
 
 impl NewEntry<'_> {
     /// Stores the entry, and lists a call that begins or is refused. Returns `false` if the event is no entry.
-    pub(super) fn store(&self, change: &Change, writes: &mut WriteBatch) -> bool {
+    pub(crate) fn store(&self, change: &Change, writes: &mut WriteBatch) -> bool {
         let head = &change.head;
         let tool = match (self.call, self.event) {
             (Some(call), _) => &call.tool,

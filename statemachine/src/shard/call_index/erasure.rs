@@ -9,6 +9,7 @@ use quorate_proto::{FeatureLevels, RunId, codec};
 
 use super::entries;
 use crate::key_bytes::range;
+use crate::replay;
 use crate::shard::rules;
 use crate::shard::run::head::Head;
 use crate::shard::storage::keys::{Key, Tag};
@@ -37,7 +38,7 @@ pub(crate) fn keep_entries(store: &mut dyn Store, head: &Head) -> Result<(), Fat
     let key = Key::ErasedRun { run: head.run }.encode();
     if rules::get(store, &head.org, &head.process)?.controls.protected {
         store.put(key, Vec::new());
-    } else if !head.test && read::feature_level(store)? >= FeatureLevels::MONEY {
+    } else if !head.test && replay::ANONYMOUS_ENTRIES.applies(store)? {
         store.put(key, ANONYMOUS.to_vec());
     }
     Ok(())

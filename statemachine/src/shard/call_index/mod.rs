@@ -8,10 +8,9 @@
 
 pub(crate) mod amendments;
 pub(crate) mod arguments;
-mod consents;
+pub(crate) mod consents;
 pub(crate) mod entries;
 pub mod erasure;
-pub(crate) mod old_calls;
 pub(crate) mod page;
 pub mod rows;
 
@@ -31,6 +30,7 @@ use super::storage::keys::{Key, Tag};
 use super::storage::read;
 use super::tools::Calls;
 use super::tools::calls::CallKind;
+use crate::replay;
 use crate::store::{Fatal, Read, Store};
 
 /// Follows each change of a run. `writes` must have its calls. Returns whether the change is an agent's, and needs a row in the
@@ -45,7 +45,7 @@ pub(crate) fn update(
     entries::store_answer(change, by, *revision, row, writes);
     let stored = stored_calls(writes)?;
     let event = tool_event(row);
-    if (stored.is_empty() && event.is_none()) || read::feature_level(change.store)? < FeatureLevels::OUTCOMES {
+    if (stored.is_empty() && event.is_none()) || !replay::OUTCOMES.applies(change.store)? {
         return Ok(false);
     }
     for calls in &stored {

@@ -7,6 +7,7 @@ use quorate_proto::shard::Token;
 use quorate_proto::{FeatureLevels, Reply};
 
 use super::{Call, CommandResult, give_back};
+use crate::replay;
 use crate::shard::catch_up::catch_up;
 use crate::shard::limits::admission::{self, CallAdmission};
 use crate::shard::questions::ask::ask;
@@ -20,7 +21,8 @@ use crate::store::Fatal;
 /// The first pause of a step while a shard or a store does not answer. Each further one is twice as long.
 const FIRST_PAUSE: Span = Span(2000);
 const DOUBLINGS_MAX: u32 = 3;
-const DOUBLINGS_MAX_AT_LEVEL_5: u32 = 5;
+/// The same before [`replay::STORES`].
+const EARLIER_DOUBLINGS_MAX: u32 = 5;
 /// The number of short pauses. After that hour the pause grows once more, so that a step's give-backs last for an outage of six days.
 const SHORT_PAUSES_MAX: u32 = 225;
 const LONG_PAUSE: Span = Span(55_000);
@@ -67,8 +69,8 @@ fn escalate(call: &Call, mut change: Change, token: &Token, question: Question) 
 /// Ends the claim and pauses the step, as if its holder had given it back. So operators see a step that waits for long.
 fn wait(call: &Call, change: &Change, token: &Token, reason: String, pause: Option<Span>) -> CommandResult {
     let earlier = give_backs::of_step(call.store, &change.head, token.step)?.1.count;
-    let has_stores = read::feature_level(call.store)? >= FeatureLevels::STORES;
-    let doublings = earlier.min(if has_stores { DOUBLINGS_MAX } else { DOUBLINGS_MAX_AT_LEVEL_5 });
+    let has_stores = replay::STORES.applies(call.store)?;
+    let doublings = earlier.min(if has_stores { DOUBLINGS_MAX } else { EARLIER_DOUBLINGS_MAX });
     let is_long = has_stores && earlier >= SHORT_PAUSES_MAX;
     let pause = pause.unwrap_or(if is_long { LONG_PAUSE } else { Span(FIRST_PAUSE.0 << doublings) });
     let (writes, _) = give_back::execute(call, token, Some(&reason), pause)?;

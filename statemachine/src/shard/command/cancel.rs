@@ -4,6 +4,7 @@ use quorate_proto::question::{Question, StopCause};
 use quorate_proto::{CallerKind, FeatureLevels, RunId};
 
 use super::{Call, CommandResult};
+use crate::replay;
 use crate::rights;
 use crate::shard::questions::ask;
 use crate::shard::run::advance::end;
@@ -45,7 +46,7 @@ fn holds_call(call: &Call, change: &Change) -> Result<bool, Fatal> {
     let head = &change.head;
     Ok(head.initiator.is_none()
         && rights::is_gateway_or_its_starter(call.caller(), &head.started_by, &call.rules(&head.process)?.access)
-        && read::feature_level(call.store)? >= FeatureLevels::WITHDRAWN_CALLS)
+        && replay::WITHDRAWN_CALLS.applies(call.store)?)
 }
 
 /// Whether a call counts here, or may have been made in the history that a restore has lost.

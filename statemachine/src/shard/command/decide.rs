@@ -9,6 +9,7 @@ use quorate_proto::{Code, FeatureLevels, Refusal, WorkItemId};
 
 use super::return_step::{self, Calling};
 use super::{Call, CommandResult, work};
+use crate::replay;
 use crate::shard::actions::amend::AmendableApproval;
 use crate::shard::actions::{by_hand, skip};
 use crate::shard::limits::{forecast, late};
@@ -149,8 +150,8 @@ fn return_or_ask_again(
     match pending.question.clone() {
         Some(Question::StoppedCall(mut stopped)) if permit.needs_second_person => {
             stopped.first_person = caller.own_names().map(str::to_owned).collect();
-            let has_level = read::feature_level(change.store)? >= FeatureLevels::EFFECTS;
-            stopped.first_limits = has_level.then(|| permit.limits().to_vec());
+            let names_limits = replay::WAIVERS_BY_LIMIT.applies(change.store)?;
+            stopped.first_limits = names_limits.then(|| permit.limits().to_vec());
             // The new item stays in the group that they have chosen.
             let choosers = choosers::get(change.store, &change.head, change.process(), step)?;
             ask(change, step, Question::StoppedCall(stopped))?;

@@ -9,6 +9,7 @@ use quorate_proto::{Code, FeatureLevels, Refusal, Reply, RunId};
 use super::return_step::{self, Calling};
 use super::tool_calls::no_such_call;
 use super::{Call, CommandResult};
+use crate::replay;
 use crate::shard::actions::skip;
 use crate::shard::catch_up::catch_up;
 use crate::shard::limits::late;
@@ -149,7 +150,7 @@ fn waits_only_for_calls(change: &Change, calls: &Calls) -> Result<bool, Fatal> {
     let is_asked = matches!(question, Some(Question::FailedAction { call, .. }) if calls.get(call).is_some());
     let latest = Calls::in_change(change, calls.position as StepIndex)?;
     let is_last_obstacle = [calls, &latest].into_iter().all(|calls| unsettled::numbers(calls, step).is_empty());
-    Ok(is_asked && is_last_obstacle && read::feature_level(change.store)? >= FeatureLevels::EFFECTS)
+    Ok(is_asked && is_last_obstacle && replay::RETURN_AFTER_FAILED_ACTION.applies(change.store)?)
 }
 
 fn note_for_agent(number: u32, answer: CallAnswer) -> String {

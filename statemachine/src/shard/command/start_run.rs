@@ -7,6 +7,7 @@ use quorate_proto::shard::BoundStart;
 use quorate_proto::{CallerKind, Code, FeatureLevels, Refusal, Reply, RunId};
 
 use super::{Call, CommandResult};
+use crate::replay;
 use crate::shard::access::may_read;
 use crate::shard::catch_up::catch_up;
 use crate::shard::refuse::CommandError;
@@ -60,7 +61,7 @@ pub(super) fn execute(
         None
     });
     if let Some(issue) = bound.and_then(|start| run_keys::look_alike(start.key.as_ref()?, inputs))
-        && read::feature_level(call.store)? >= FeatureLevels::CONTROLS
+        && replay::LOOK_ALIKE_KEYS.applies(call.store)?
     {
         issues.add(issue);
     }

@@ -10,6 +10,7 @@ use quorate_proto::{CallerKind, Code, FeatureLevels, Grant, Refusal, Reply};
 use quorate_views::texts::DO_NOT_CALL;
 
 use super::{Call, CommandResult};
+use crate::replay;
 use crate::shard::limits::late;
 use crate::shard::questions::ask::ask;
 use crate::shard::refuse::{self, CommandError};
@@ -131,7 +132,7 @@ pub(super) fn refuse_call(
         return Err(refusal.into());
     }
     let mut events = vec![event(token.step, ToolEvent::Refused { call: asked.call, reason })];
-    if read::feature_level(change.store)? >= FeatureLevels::AMENDMENTS {
+    if replay::EXPLAINED_REFUSALS.applies(change.store)? {
         events.push(event(token.step, ToolEvent::Explained { objection: objection.to_json() }));
     }
     events.extend(asked.description);

@@ -5,6 +5,7 @@ use quorate_proto::comment::COMMENTS_PER_RUN_MAX;
 use quorate_proto::shard::{Action, Decision, FileCheck, Write};
 use quorate_proto::{CallerKind, FeatureLevels, FileId, RunId};
 
+use crate::replay;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::attached_range;
@@ -59,7 +60,7 @@ pub(crate) fn attach_refused(store: &mut dyn Store, write: &Write) -> Result<(),
     });
     let files: Vec<FileId> = cited.filter_map(|item| item.reference.parse().ok()).collect();
     if files.is_empty()
-        || read::feature_level(store)? < FeatureLevels::GIVE_BACK
+        || !replay::ATTACHED_FILES.applies(store)?
         || read::head(store, &write.caller.org, run)?.is_none()
     {
         return Ok(());

@@ -3,6 +3,7 @@
 use agentprocess::time::Timestamp;
 use quorate_proto::{FeatureLevels, FileId, Usage, codec};
 
+use crate::replay;
 use crate::shard::request_ids::request;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::{deleted_files_after, files_after};
@@ -21,7 +22,7 @@ pub(crate) fn delete_files(store: &mut dyn Store, at: Timestamp, files: &[FileId
         let incomplete = IncompleteFile { expires: at, chunks: *chunks };
         store.put(Key::IncompleteFile { file: *file }.encode(), codec::encode(&incomplete));
         store.put(Key::FileExpiry { at, file: *file }.encode(), Vec::new());
-        if *chunks == 0 && read::feature_level(store)? >= FeatureLevels::AGREED_RETENTION {
+        if *chunks == 0 && replay::DELETED_FILES.applies(store)? {
             store.put(Key::DeletedFile { file: *file }.encode(), codec::encode(&at));
         }
     }

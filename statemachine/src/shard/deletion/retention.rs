@@ -15,6 +15,7 @@ use quorate_proto::shard::{Notification, ReservedRequest};
 use quorate_proto::{Attempt, Code, FileId, Outcome, Refusal, Reply, Reservation, RunId, codec};
 
 use super::attached_files;
+use crate::replay;
 use crate::shard::access::readers;
 use crate::shard::audit::{cited_files, submitted_work};
 use crate::shard::call_index::{self, entries, erasure};
@@ -30,7 +31,7 @@ use crate::shard::storage::ranges::{
 };
 use crate::shard::storage::rows::{DeletedRun, RequestRow};
 use crate::shard::storage::{read, usage};
-use crate::shard::tools::{backfill, unsettled};
+use crate::shard::tools::unsettled;
 use crate::shard::{Definitions, figures};
 use crate::store::{Fatal, Read, Store};
 
@@ -79,7 +80,7 @@ fn can_delete(head: &Head, at: Timestamp, ended_for: Span) -> bool {
 }
 
 fn may_have_unsettled_call(store: &dyn Read, head: &Head) -> Result<bool, Fatal> {
-    if backfill::is_running(store)? {
+    if replay::backfill::is_running(store)? {
         return Ok(!unsettled::calls_of_run(store, head)?.is_empty());
     }
     Ok(!unsettled::keys(store, head)?.is_empty())

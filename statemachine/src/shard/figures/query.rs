@@ -25,12 +25,8 @@ const ROWS_MAX: u64 = 5000;
 /// A run id that sorts after all runs that started at the same time.
 const LAST_RUN: RunId = RunId(ShardedId { shard: u16::MAX, random: [u8::MAX; 10] });
 
-/// The stored counters and the next batch. So the result is current unless more than one batch is uncounted.
-pub fn counts(store: &dyn Read, definitions: &Definitions, scope: &FigureScope) -> Result<FigureCounts, Fatal> {
-    version_counts(store, scope, scope.version, &batch::next(store, definitions, &scope.org)?)
-}
-
-/// Returns the counts of the versions from `oldest` to that of the scope, with their open work.
+/// Returns the counts of the versions from `oldest` to that of the scope, with their open work. They include the next batch, so they are
+/// current unless more than one batch is uncounted.
 pub fn process_counts(
     store: &dyn Read,
     definitions: &Definitions,

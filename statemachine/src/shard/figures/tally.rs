@@ -9,6 +9,7 @@ use quorate_proto::FeatureLevels;
 use quorate_proto::figures::{CheckVerdict, Counter, StepCounter, THRESHOLDS, Tally, add_counts, bucket};
 use quorate_views::record::{CheckAnswer, Verdict};
 
+use crate::replay;
 use crate::shard::people::refused_calls;
 use crate::shard::run::event::{Event, Record, ToolEvent};
 use crate::shard::run::head::Head;
@@ -52,7 +53,7 @@ pub(super) fn tally(store: &dyn Read, definitions: &Definitions, head: &Head, co
         attempts: BTreeMap::new(),
         reached: BTreeSet::new(),
         verdicts: BTreeMap::new(),
-        has_details: read::feature_level(store)? >= FeatureLevels::TRUST,
+        has_details: replay::FIGURE_DETAILS.applies(store)?,
         is_counting: false,
         tally: Tally::new(),
     };

@@ -14,6 +14,7 @@ use quorate_proto::{FeatureLevels, RunId};
 use super::counters::anchor;
 use super::demand::{BoundLimit, Demands, short_hash};
 use super::{other_clusters, recount};
+use crate::replay;
 use crate::shard::actions::lineage;
 use crate::shard::actions::plan::{Action, Plan};
 use crate::shard::actions::skip;
@@ -52,8 +53,7 @@ struct AdmissionCheck<'a> {
     plan: &'a Plan,
     at: Timestamp,
     is_restricted: bool,
-    /// Whether the shard has feature level 7.
-    has_effects: bool,
+    has_waivers_by_limit: bool,
     waivers: Waivers,
     /// The people whose answer the call needs. That about a limit comes first.
     allowed_by: Vec<String>,
@@ -94,7 +94,7 @@ pub(crate) fn of(
         plan: &plan,
         at: change.at,
         is_restricted: rules.access.readers.is_some(),
-        has_effects: read::feature_level(change.store)? >= FeatureLevels::EFFECTS,
+        has_waivers_by_limit: replay::WAIVERS_BY_LIMIT.applies(change.store)?,
         waivers: Waivers::of(facts, &plan, step)?,
         allowed_by: Vec::new(),
         needs: Needs::default(),
@@ -112,7 +112,7 @@ pub(crate) fn of(
     if judge.needs != clearance.needs {
         return Ok(CallAdmission::Unprepared(judge.needs));
     }
-    let has_stores = read::feature_level(change.store)? >= FeatureLevels::STORES;
+    let has_stores = replay::STORES.applies(change.store)?;
     for obstacle in &clearance.obstacles {
         if let Obstacle::Unreachable(text) = obstacle {
             let why = if has_stores { text.clone() } else { format!("{text} does not answer.") };
@@ -228,7 +228,7 @@ impl AdmissionCheck<'_> {
         let is_allowed = granted.is_some();
         if let Some(granted) = granted {
             // Different people can have waived the other limits.
-            self.allowed_by.retain(|person| self.has_effects && !granted.by.contains(person));
+            self.allowed_by.retain(|person| self.has_waivers_by_limit && !granted.by.contains(person));
             self.allowed_by.extend_from_slice(&granted.by);
         }
         if limit.unless_approved && (*is_approved || is_allowed) {

@@ -14,6 +14,7 @@ use sha2::{Digest, Sha512};
 
 use crate::digest::key_after;
 use crate::key_bytes::range;
+use crate::replay;
 use crate::shard::request_ids::homes;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
@@ -108,7 +109,7 @@ pub(super) fn count(store: &mut dyn Store, now: Timestamp, late: &LateUse) -> Re
         store.delete(Key::CounterHold { id: id.clone() }.encode());
     }
     // After a rework, a person can complete the step a second time. She may have made the action only then.
-    let restarts = read::feature_level(store)? >= FeatureLevels::EFFECTS;
+    let restarts = replay::USE_RESTARTS.applies(store)?;
     if known.is_none_or(|known| restarts && known.at < *at) && until.is_none_or(|until| now < until) {
         put(store, id, UseRow { amount: *amount, run: *run, at: *at, until })?;
     }
@@ -176,7 +177,7 @@ pub(super) fn reserve(
     let mut until = per.map(|per| at.plus(per));
     // Nor may it shorten the period that the use has got from newer rules.
     if let Some(own) = own
-        && read::feature_level(store)? >= FeatureLevels::MONEY
+        && replay::RECOUNTS.applies(store)?
     {
         until = until.zip(own.until).map(|(new, known)| new.max(known));
     }

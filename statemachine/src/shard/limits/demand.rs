@@ -12,9 +12,11 @@ use quorate_proto::limits::{CounterId, Limit};
 use quorate_proto::money::{AmountRule, ByCurrency};
 use quorate_proto::question::LimitUnit;
 use quorate_proto::reading;
+use quorate_proto::reading::ReadingRules;
 use quorate_proto::spelling::{GROUP_SEPARATOR, grouped, joined};
 use sha2::{Digest, Sha256};
 
+use crate::replay;
 use crate::shard::run::gates::Facts;
 use crate::shard::run::head::Head;
 use crate::shard::storage::read;
@@ -43,8 +45,8 @@ impl<'a> BoundLimit<'a> {
 
     /// Returns what a call that begins at `begun` needs of the limit's counters.
     pub(super) fn demands(self, facts: Facts<'_>, arguments: &Value, begun: Timestamp) -> Result<Demands, Fatal> {
-        let level = read::feature_level(facts.store())?;
-        let (forms, amounts) = match (self.forms(facts, arguments, level)?, self.amounts(arguments, level)) {
+        let reading = replay::reading_rules(facts.store())?;
+        let (forms, amounts) = match (self.forms(facts, arguments, reading)?, self.amounts(arguments, reading)) {
             (Ok(forms), Ok(amounts)) => (forms, amounts),
             (Err(why), _) | (_, Err(why)) => return Ok(Demands { all: Vec::new(), doubt: Some(why) }),
         };
@@ -56,14 +58,19 @@ impl<'a> BoundLimit<'a> {
             };
             for values in &forms {
                 let counter = self.counter(facts.head, &currency, values, begun);
-                demands.all.push(Demand { counter, amount, at_most, unit: self.unit(&currency, level) });
+                demands.all.push(Demand { counter, amount, at_most, unit: self.unit(&currency, reading) });
             }
         }
         Ok(demands)
     }
 
     /// The values of `for_each` in each of [their forms](quorate_proto::spelling). Most values have only one.
-    fn forms(self, facts: Facts<'_>, arguments: &Value, level: u32) -> Result<Result<Vec<Vec<String>>, String>, Fatal> {
+    fn forms(
+        self,
+        facts: Facts<'_>,
+        arguments: &Value,
+        reading: ReadingRules,
+    ) -> Result<Result<Vec<Vec<String>>, String>, Fatal> {
         let (mut first, mut second) = (Vec::new(), Vec::new());
         for place in &self.limit.for_each {
             let value = if place.starts_with('/') { at(arguments, place).cloned() } else { facts.value(place)? };
@@ -75,11 +82,11 @@ impl<'a> BoundLimit<'a> {
             second.push(text.map_or_else(|| form.clone(), grouped));
             first.push(form);
         }
-        Ok(Ok(if first == second || level < FeatureLevels::MONEY { vec![first] } else { vec![first, second] }))
+        Ok(Ok(if first == second || reading == ReadingRules::Literal { vec![first] } else { vec![first, second] }))
     }
 
     /// Returns a call's amounts, by the currency codes of [`Limit::at_most`].
-    fn amounts(self, arguments: &Value, level: u32) -> Result<ByCurrency, String> {
+    fn amounts(self, arguments: &Value, rules: ReadingRules) -> Result<ByCurrency, String> {
         let Self { limit, rule, .. } = self;
         if let Some(amount) = self.summed_money() {
             return amount.totals(&[arguments]).map_err(|doubt| format!("{} {doubt}", amount.at));
@@ -90,7 +97,7 @@ impl<'a> BoundLimit<'a> {
             return Err("it has no amount for this currency".to_owned());
         }
         let Some(pointer) = &limit.sum else { return Ok([(currency, Amount::ONE)].into()) };
-        let mut reading = rule.reading(pointer, level);
+        let mut reading = rule.reading(pointer, rules);
         // The limit's own pointer says more than a code in `show`.
         if let Some((amount, own)) = reading.amount.as_mut().zip(limit.currency.as_ref()) {
             amount.currency.clone_from(own);
@@ -126,13 +133,13 @@ impl<'a> BoundLimit<'a> {
     }
 
     /// `counted` is the currency of the counter.
-    fn unit(self, counted: &str, level: u32) -> LimitUnit {
+    fn unit(self, counted: &str, reading: ReadingRules) -> LimitUnit {
         let currency = counted.to_owned();
         if self.limit.sums_money() {
             return LimitUnit::Money { currency, decimals: 0 };
         }
         let Some(pointer) = &self.limit.sum else { return LimitUnit::Actions {} };
-        let Some(amount) = self.rule.reading(pointer, level).amount else {
+        let Some(amount) = self.rule.reading(pointer, reading).amount else {
             return LimitUnit::Amount { currency, show: self.rule.show.get(pointer).cloned().map(Box::new) };
         };
         let code =

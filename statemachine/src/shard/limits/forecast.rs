@@ -18,6 +18,7 @@ use quorate_proto::{Caller, FeatureLevels, Grant, WorkItemId};
 
 use super::demand::{BoundLimit, Demands};
 use super::recount;
+use crate::replay;
 use crate::shard::actions::plan::{Action, Plan};
 use crate::shard::actions::references;
 use crate::shard::actions::state::State;
@@ -234,7 +235,7 @@ fn with_consequence(finding: LimitFinding, probe: &Probe, extent: Extent, earlie
 pub(crate) fn accept_seen(change: &mut Change, rules: &RunRules, item: u32, approver: &Caller) -> Result<(), Fatal> {
     let parse = |grant| if let Grant::Saw(text) = grant { Seen::parse(text) } else { None };
     let mut seen: Vec<_> = approver.grants().filter_map(parse).take(SEEN_MAX).collect();
-    if seen.is_empty() || read::feature_level(change.store)? < FeatureLevels::MONEY {
+    if seen.is_empty() || !replay::SEEN_LIMITS.applies(change.store)? {
         return Ok(());
     }
     let mut probes = probes(change, rules, item, approver)?;

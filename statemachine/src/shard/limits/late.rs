@@ -15,6 +15,7 @@ use quorate_proto::{FeatureLevels, RunId};
 use quorate_views::Lenient;
 
 use super::demand::{BoundLimit, short_hash};
+use crate::replay;
 use crate::shard::actions::plan::{Action, Plan};
 use crate::shard::actions::state::State;
 use crate::shard::actions::{make, skip, tiers};
@@ -87,7 +88,7 @@ pub(super) fn is_approved(rule: &Object) -> bool {
 }
 
 fn count(change: &mut Change, step: StepIndex, counted: &LateCall<'_>) -> Result<(), Fatal> {
-    if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
+    if !replay::LATE_USES.applies(change.store)? {
         return Ok(());
     }
     let rules = rules::tools(change.store, &change.head.org, &change.head.process)?;

@@ -14,6 +14,7 @@ use quorate_proto::limits::{Announcement, Clearance, Obstacle};
 use quorate_proto::question::{EarlierEffect, EarlierEffects, Question};
 
 use super::admission::{identity, identity_of_action, object_name, start_request};
+use crate::replay;
 use crate::shard::actions::plan::{Action, ActionRow, Plan};
 use crate::shard::actions::{effects, make, skip};
 use crate::shard::questions::waivers::{Waiver, Waivers};
@@ -25,7 +26,7 @@ use crate::store::Fatal;
 
 /// The object that lists the call of an action under its step and tool.
 pub(super) fn announcement_in_step(change: &Change, new: &NewCall) -> Result<Option<Announcement>, Fatal> {
-    if new.row.details.action.is_none() || read::feature_level(change.store)? < FeatureLevels::EFFECTS {
+    if new.row.details.action.is_none() || !replay::STEP_ANNOUNCEMENTS.applies(change.store)? {
         return Ok(None);
     }
     let head = &change.head;

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::counters;
 use super::demand::BoundLimit;
 use super::earlier::EarlierCalls;
+use crate::replay;
 use crate::shard::rules;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::{Key, Tag};
@@ -72,7 +73,7 @@ pub(crate) fn rules_changed(
     new: &ToolRules,
     has_missed_rules: bool,
 ) -> Result<(), Fatal> {
-    if read::feature_level(store)? < FeatureLevels::MONEY {
+    if !replay::RECOUNTS.applies(store)? {
         return Ok(());
     }
     keep_former_periods(store, org, process, old, new)?;
@@ -113,7 +114,7 @@ fn periods_key(org: &str, process: &str) -> Key {
     Key::FormerPeriods { org: org.to_owned(), process: process.to_owned() }
 }
 
-/// When the shard reaches feature level 6, earlier values get [their second form](quorate_proto::spelling::grouped). No action waits for that.
+/// When the shard gets recounts, earlier values get [their second form](quorate_proto::spelling::grouped). No action waits for that.
 pub(crate) fn after_upgrade(store: &mut dyn Store) -> Result<(), Fatal> {
     let is_once_for = |limit: &Limit| limit.per.is_none();
     for own in rules::all(store)? {
@@ -125,14 +126,6 @@ pub(crate) fn after_upgrade(store: &mut dyn Store) -> Result<(), Fatal> {
         }
     }
     Ok(())
-}
-
-/// Whether the shard has limits, and has not reached that level.
-pub fn awaits_upgrade(store: &dyn Read) -> Result<bool, Fatal> {
-    if read::feature_level(store)? >= FeatureLevels::MONEY {
-        return Ok(false);
-    }
-    Ok(rules::all(store)?.iter().any(|own| own.rules.controls.tools.limits().next().is_some()))
 }
 
 /// The names of the limits whose actions must wait.

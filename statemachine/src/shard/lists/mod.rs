@@ -3,7 +3,6 @@
 pub mod call_terms;
 pub(crate) mod cases;
 pub mod list;
-pub mod reindex;
 pub mod run_lists;
 pub mod search;
 pub mod search_index;

@@ -13,7 +13,8 @@ use quorate_views::run::ListedRun;
 use super::run_lists::{Condition, RunList, RunLists, place_of};
 use super::search_index::{input_words, words};
 use super::search_terms::{SearchTerms, folded_inputs, input_terms};
-use super::{call_terms, list, reindex};
+use super::{call_terms, list};
+use crate::replay;
 use crate::shard::access::RunVisibility;
 use crate::shard::people::follow_up;
 use crate::shard::people::subject::subject;
@@ -110,7 +111,7 @@ fn matching<T>(
 ) -> Result<Page<RunsKey, T>, Fatal> {
     let newest = search.before.map(|started| RunsKey { started, run: LAST_RUN });
     let after = after.copied().max(newest);
-    let has_terms = reindex::is_complete(store)?;
+    let has_terms = !replay::reindex::is_running(store)?;
     let SearchTerms { terms, mut prefix, substrings } =
         if has_terms { SearchTerms::new(&search.text) } else { by_words(&search.text) };
     let mut conditions: Vec<Condition> =

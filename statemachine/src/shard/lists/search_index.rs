@@ -11,6 +11,7 @@ use quorate_views::held_call::HeldCallInputs;
 
 use super::call_terms;
 use super::search_terms::input_terms;
+use crate::replay;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::run::data;
 use crate::shard::run::head::Head;
@@ -85,10 +86,10 @@ fn add_words(value: &Value, found: &mut BTreeSet<String>) {
     }
 }
 
-/// The rows for the inputs of a run that starts at this feature level.
-pub fn input_rows(org: &str, place: RunsKey, inputs: &Object, level: u32) -> impl Iterator<Item = Key> {
+/// The rows for the inputs of a run. `has_terms`: whether [`replay::SEARCH_TERMS`] applies.
+pub fn input_rows(org: &str, place: RunsKey, inputs: &Object, has_terms: bool) -> impl Iterator<Item = Key> {
     let mut words = input_words(inputs);
-    if level >= FeatureLevels::SEARCH_TERMS {
+    if has_terms {
         words.extend(input_terms(inputs));
     }
     rows(org, place, words)
@@ -134,12 +135,12 @@ pub(crate) fn delete_rows(store: &mut dyn Store, head: &Head) -> Result<(), Fata
     let (run, org) = (head.run, head.org.as_str());
     let place = RunsKey { started: head.started_at, run };
     let inputs = data::inputs(&Journal::new(store, run))?;
-    let level = read::feature_level(store)?;
-    for key in input_rows(org, place, &inputs, level) {
+    let has_terms = replay::SEARCH_TERMS.applies(store)?;
+    for key in input_rows(org, place, &inputs, has_terms) {
         store.delete(key.encode());
     }
-    if level >= FeatureLevels::AMENDMENTS && held_call(&inputs).is_some() {
-        for key in input_rows(org, place, &without_arguments(&inputs), level) {
+    if replay::CALL_TERMS.applies(store)? && held_call(&inputs).is_some() {
+        for key in input_rows(org, place, &without_arguments(&inputs), has_terms) {
             store.delete(key.encode());
         }
     }

@@ -6,6 +6,7 @@ use quorate_proto::released_texts::TAKEN_REASON;
 use quorate_proto::{Assigned, Caller, CallerKind, FeatureLevels};
 
 use super::marks;
+use crate::replay;
 use crate::shard::rules;
 use crate::shard::run::event::Event;
 use crate::shard::run::head::Head;
@@ -35,7 +36,7 @@ pub(crate) fn known_id(store: &dyn Read, head: &Head, step: StepIndex) -> Result
     };
     let is_taken = marks::get(store, head, step)?.taken_from.is_some();
     let is_requester = head.initiator.as_ref().is_some_and(|requester| requester.is_same(address));
-    if !(is_taken || is_requester) || read::feature_level(store)? < FeatureLevels::CONTROLS {
+    if !(is_taken || is_requester) || !replay::REQUESTER_BY_ID.applies(store)? {
         return Ok(None);
     }
     if !is_taken {

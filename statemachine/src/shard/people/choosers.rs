@@ -9,6 +9,7 @@ use agentprocess::{Assignee, DataPath, Process, StepIndex};
 use quorate_proto::{FeatureLevels, codec};
 
 use super::four_eyes::{actor, approval_of, is_approval, names_of, requester};
+use crate::replay;
 use crate::shard::run::change::Change;
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
@@ -36,7 +37,7 @@ pub(crate) fn get(store: &dyn Read, head: &Head, process: &Process, step: StepIn
 /// Replaces the choosers after a reassignment. Its author is the second person for the earlier ones.
 pub(crate) fn replace(change: &mut Change, step: StepIndex, names: &[String]) -> Result<(), Fatal> {
     if let Some(key) = key(change.store, &change.head, change.process(), step)?
-        && read::feature_level(change.store)? >= FeatureLevels::CHOOSERS
+        && replay::CHOOSERS.applies(change.store)?
     {
         change.rows.put(&key, codec::encode(&names));
     }
@@ -56,7 +57,6 @@ pub(crate) fn add(change: &mut Change, step: StepIndex, names: &[String]) -> Res
 
 fn key(store: &dyn Read, head: &Head, process: &Process, step: StepIndex) -> Result<Option<Key>, Fatal> {
     let Some(item) = &head.steps[step].item else { return Ok(None) };
-    let has_choosers = is_approval(process, step)
-        || (item.escalation.is_some() && read::feature_level(store)? >= FeatureLevels::QUESTIONS);
+    let has_choosers = is_approval(process, step) || (item.escalation.is_some() && replay::QUESTIONS.applies(store)?);
     Ok(has_choosers.then_some(Key::Choosers { run: head.run, item: item.number }))
 }

@@ -13,12 +13,13 @@ use quorate_proto::{Assigned, Caller, FeatureLevels, Page, RunId, RunListItem, R
 use quorate_views::run::ListedRun;
 use serde::{Deserialize, Serialize};
 
+use crate::replay;
+use crate::replay::questions::notes::stops_action;
 use crate::shard::change::{Change, SERVER, WriteBatch};
 use crate::shard::event::{Event, Record, ToolEvent};
 use crate::shard::head::{Head, Pointer};
 use crate::shard::journal::Journal;
 use crate::shard::keys::Key;
-use crate::shard::questions::released::notes::stops_action;
 use crate::shard::run::notices::Receivers;
 use crate::shard::storage::read;
 use crate::shard::tools::calls::CallKind;
@@ -116,7 +117,7 @@ pub(crate) fn update(change: &mut Change, before: &Head, writes: &mut WriteBatch
             new.possibly_twice.remove(step);
         }
     }
-    if new == FollowUp::default() && old == new || read::feature_level(store)? < FeatureLevels::FOLLOW_UP {
+    if new == FollowUp::default() && old == new || !replay::FOLLOW_UP.applies(store)? {
         return Ok(());
     }
     new.questions.retain(|open| change.head.open_item(open.question.item).is_some());

@@ -17,6 +17,7 @@ use quorate_views::{Fields, Raw};
 
 use super::{choosers, marks};
 use crate::key_bytes::range;
+use crate::replay;
 use crate::shard::actions::decisions;
 use crate::shard::actions::plan::Plan;
 use crate::shard::questions::ask;
@@ -117,8 +118,8 @@ impl ExcludedPeople {
     ) -> Result<Self, Fatal> {
         let RunRules { four_eyes: rules, controls, .. } = all_rules;
         let mut people = Vec::new();
-        let has_level = !rules.is_empty() && read::feature_level(store)? >= FeatureLevels::CONTROLS;
-        let is_covered = |step| has_level || is_approval(process, step);
+        let covers_all = !rules.is_empty() && replay::WIDE_FOUR_EYES.applies(store)?;
+        let is_covered = |step| covers_all || is_approval(process, step);
         if !is_covered(step) {
             return Ok(Self(people));
         }
@@ -158,7 +159,7 @@ impl ExcludedPeople {
             }
         }
         let is_tier = controls.tools.actions().any(|bound| bound.action.tier(id).is_some());
-        if !is_tier || read::feature_level(store)? < FeatureLevels::EFFECTS {
+        if !is_tier || !replay::FOUR_EYES_FOR_RENEWALS.applies(store)? {
             return Ok(Self(people));
         }
         let plan = Plan::of(facts)?;
@@ -206,7 +207,7 @@ pub(crate) fn is_approval(process: &Process, step: StepIndex) -> bool {
 
 /// Whether people may not approve a value that they have typed, as under `protected: full`.
 pub(crate) fn excludes_correctors(store: &dyn Read, rules: &RunRules) -> Result<bool, Fatal> {
-    Ok(rules.controls.protected && rules.second_person && read::feature_level(store)? >= FeatureLevels::EFFECTS)
+    Ok(rules.controls.protected && rules.second_person && replay::CORRECTORS_EXCLUDED.applies(store)?)
 }
 
 /// The approval that a step gives, or that its open work item renews.
@@ -224,8 +225,8 @@ pub(crate) fn approval_of(
     else {
         return Ok(None);
     };
-    let has_level = read::feature_level(store)? >= FeatureLevels::EFFECTS;
-    Ok(process.step_index(&approval).filter(|approval| has_level && is_approval(process, *approval)))
+    let covers_renewals = replay::FOUR_EYES_FOR_RENEWALS.applies(store)?;
+    Ok(process.step_index(&approval).filter(|approval| covers_renewals && is_approval(process, *approval)))
 }
 
 /// The names of the starter, and of the person for whom it acted.
@@ -244,7 +245,7 @@ pub(crate) fn requester(store: &dyn Read, head: &Head) -> Result<Vec<String>, Fa
 /// Records the four-eyes rule of a decision in a process with bindings, even if there is none. Call it before the decision.
 pub(crate) fn record_rule(change: &mut Change, step: StepIndex, decider: &Caller) -> Result<(), Fatal> {
     let rules::RulesRow { number, rules } = rules::row(change.store, &change.head.org, &change.head.process)?;
-    if number == 0 || read::feature_level(change.store)? < FeatureLevels::CONTROLS {
+    if number == 0 || !replay::WIDE_FOUR_EYES.applies(change.store)? {
         return Ok(());
     }
     let rules = rules.with_tier_exclusions();
@@ -281,12 +282,12 @@ pub(crate) fn new_aliases(change: &Change, write: &Write) -> Result<Option<Vec<S
         );
         if names.is_empty()
             || store.get(&key(&head.org, &head.process))?.is_none()
-            || read::feature_level(*store)? < FeatureLevels::CONTROLS
+            || !replay::WIDE_FOUR_EYES.applies(*store)?
         {
             return Ok(None);
         }
     }
-    if names.is_empty() || read::feature_level(*store)? < FeatureLevels::BINDINGS {
+    if names.is_empty() || !replay::FOUR_EYES.applies(*store)? {
         return Ok(None);
     }
     let mut known = names_of(*store, head, &caller.id)?;
@@ -301,8 +302,7 @@ fn compares_approvers(store: &dyn Read, head: &Head) -> Result<bool, Fatal> {
         || store.get(&Key::ToolRules { org: head.org.clone(), process: head.process.clone() }.encode());
     let has_gates = || store.get(&Key::Gates { org: head.org.clone(), process: head.process.clone() }.encode());
     Ok(store.get(&key(&head.org, &head.process))?.is_some()
-        || ((has_tool_rules()?.is_some() || has_gates()?.is_some())
-            && read::feature_level(store)? >= FeatureLevels::OUTCOMES))
+        || ((has_tool_rules()?.is_some() || has_gates()?.is_some()) && replay::ALIASES_FOR_CALLS.applies(store)?))
 }
 
 /// Deletes the aliases and choosers of a run that is deleted.
@@ -359,7 +359,7 @@ pub(crate) fn add_to_view(store: &dyn Read, head: &Head, process: &Process, view
         view.set("itemRules", items);
     }
     let aliases = requester(store, head)?.split_off(1);
-    if !aliases.is_empty() && read::feature_level(store)? >= FeatureLevels::BINDINGS {
+    if !aliases.is_empty() {
         view.set("requesterAliases", list(aliases));
     }
     Ok(())

@@ -9,6 +9,7 @@ use super::four_eyes::{ExcludedPeople, approval_of, requester};
 use super::marks::{self, Marks};
 use super::{choosers, review};
 use crate::digest::key_after;
+use crate::replay;
 use crate::shard::finish::finish;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::{Change, SERVER, WriteBatch};
@@ -41,7 +42,7 @@ pub(crate) fn emit(
 /// Whether a whole group would read a restricted run. Only owners may decide that (ACCESS).
 pub(crate) fn widens_readers(change: &Change, to: &Assigned) -> Result<bool, Fatal> {
     Ok(matches!(to, Assigned::Group(_))
-        && read::feature_level(change.store)? >= FeatureLevels::CONTROLS
+        && replay::GROUPS_WIDEN_READERS.applies(change.store)?
         && access::is_restricted(change.store, &change.head.org, &change.head.process)?)
 }
 
@@ -131,10 +132,10 @@ fn hand_over_item(
         release(&mut change, step, person, group)?;
         return finish_as_server(change);
     }
-    let is_guarded = approval_of(store, &head, change.process(), step)?.is_some()
-        && read::feature_level(store)? >= FeatureLevels::BINDINGS;
+    let is_guarded =
+        approval_of(store, &head, change.process(), step)?.is_some() && replay::FOUR_EYES.applies(store)?;
     let excluded = |is_deputy| ExcludedPeople::with(store, &head, change.process(), step, is_deputy);
-    let has_controls = read::feature_level(store)? >= FeatureLevels::CONTROLS;
+    let has_controls = replay::WIDE_FOUR_EYES.applies(store)?;
     // Otherwise an excluded person could choose who decides.
     let is_absent_excluded = has_controls && excluded(false)?.reason([person.name()]).is_some();
     let is_deputy_excluded = (is_guarded || has_controls)

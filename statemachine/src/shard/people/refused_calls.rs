@@ -5,6 +5,7 @@
 use quorate_proto::views::NoticeDetails;
 use quorate_proto::{FeatureLevels, RunsKey, codec};
 
+use crate::replay;
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::event::{Event, ToolEvent};
 use crate::shard::run::head::Head;
@@ -36,8 +37,7 @@ pub fn step_of(event: &Event) -> Option<u32> {
 pub(crate) fn update(change: &mut Change, writes: &mut WriteBatch) -> Result<bool, Fatal> {
     let Some((revision, row)) = &change.journal.pending else { return Ok(false) };
     let Some(step) = row.events.iter().find_map(step_of) else { return Ok(false) };
-    if read::feature_level(change.store)? < FeatureLevels::ACTIONS || flagged_in(change.store, &change.head)?.is_some()
-    {
+    if !replay::REFUSED_CALL_FLAGS.applies(change.store)? || flagged_in(change.store, &change.head)?.is_some() {
         return Ok(false);
     }
     writes.put(&key(&change.head), codec::encode(revision));

@@ -8,6 +8,7 @@ use quorate_proto::views::NoticeDetails;
 use quorate_proto::{FeatureLevels, StuckCause, WorkKey};
 
 use super::subject::shorten;
+use crate::replay;
 use crate::shard::event::Record;
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::event::Event;
@@ -62,7 +63,7 @@ pub(crate) fn after_end(store: &dyn Read, change: &mut Change, by: &str, writes:
     if store.get(&key.encode())?.is_some() {
         writes.delete(&key);
     }
-    if by != change.head.started_by && read::feature_level(store)? >= FeatureLevels::REPAIRS {
+    if by != change.head.started_by && replay::END_NOTICES.applies(store)? {
         change.queue_notice_with("run_ended", 0, receivers, NoticeDetails::default());
     }
     Ok(())

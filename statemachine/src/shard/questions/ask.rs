@@ -6,7 +6,8 @@ use quorate_proto::limits::AllowedBy;
 use quorate_proto::question::{Question, StopCause};
 use quorate_proto::{Assigned, FeatureLevels};
 
-use super::released::subjects;
+use crate::replay;
+use crate::replay::questions::subjects;
 use crate::shard::run::advance::{assignee, position};
 use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::event::Event;
@@ -15,7 +16,7 @@ use crate::shard::storage::read;
 use crate::store::Fatal;
 
 pub(crate) fn ask(change: &mut Change, step: StepIndex, question: Question) -> Result<(), Fatal> {
-    if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
+    if !replay::QUESTIONS.applies(change.store)? {
         return subjects::ask(change, step, &question);
     }
     // The second of two people is asked in the group of the first.

@@ -9,7 +9,6 @@ pub(crate) mod for_auditors;
 pub mod note;
 pub mod offers;
 pub(crate) mod pending;
-pub mod released;
 pub(crate) mod respondent;
 pub(crate) mod seen;
 pub mod table;

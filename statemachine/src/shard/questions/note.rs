@@ -5,7 +5,7 @@ use quorate_proto::question::{
     DefinitionDoubt, EarlierEffect, EarlierEffects, MovedDestination, Question, StopCause, StoppedCall,
 };
 
-use super::released::notes::{self, CHOICES, SKIP_CHOICE};
+use crate::replay::questions::notes::{self, CHOICES, SKIP_CHOICE};
 
 /// Lists show only its first line. The commands of 0.4.0 recognize [`CHOICES`] and [`SKIP_CHOICE`], so these lines stay.
 pub fn of(question: &Question) -> String {

@@ -9,7 +9,6 @@ use quorate_proto::{Caller, FeatureLevels, Grant, WorkItemId};
 use quorate_views::View;
 
 use super::pending::PendingQuestion;
-use super::released::{self, notes};
 use super::respondent::Respondent;
 use super::table::{self, Check, Denial, Ruling};
 use crate::shard::rules;
@@ -73,11 +72,7 @@ pub(crate) fn add_to_view(
 /// Adds the question of an escalated step to its row in a list, and whether an operator can return the step together with others.
 pub(crate) fn add_to_row(change: &Change, step: StepIndex, row: &mut Object) -> Result<(), Fatal> {
     let pending = PendingQuestion::of_item(change, step)?;
-    let is_allowed = if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
-        released::rules::checks(&pending.kinds, Answer::ReturnSeveral, true, false).is_some()
-    } else {
-        takes(&pending.kinds, Answer::ReturnSeveral)
-    };
+    let is_allowed = takes(&pending.kinds, Answer::ReturnSeveral);
     row.set("question", pending.kinds.clone().into_json()).set("needsOwnDecision", !is_allowed);
     Ok(())
 }
@@ -116,17 +111,4 @@ fn without_answers(question: &[QuestionKind]) -> Offer {
         shows_calls: table::return_needs(question, Check::Shown),
         ..Offer::default()
     }
-}
-
-/// Derives the offer for a work item from a server of 0.4.0, which sends none. `note` is that of an escalation by the server.
-pub fn of_earlier_release(decisions: &[String], note: Option<&str>) -> Offer {
-    let question = note.map(notes::read);
-    let mut offer = match &question {
-        Some(Question::StoppedCall(_)) => without_answers(&[QuestionKind::Limit]),
-        Some(other) => without_answers(&other.kinds()),
-        None => Offer::default(),
-    };
-    offer.answers = decisions.to_vec();
-    offer.answers.extend(question.filter(Question::can_skip).map(|_| Answer::Skip.as_str().to_owned()));
-    offer
 }

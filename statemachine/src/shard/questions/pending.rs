@@ -7,6 +7,7 @@ use quorate_proto::tools::CallOutcome;
 
 use super::ask;
 use super::table::{self, Check};
+use crate::replay;
 use crate::shard::actions::amend::AmendableApproval;
 use crate::shard::actions::plan::Plan;
 use crate::shard::actions::{self, by_hand, skip};
@@ -71,7 +72,7 @@ impl PendingQuestion {
     /// Whether `second_person` keeps the person who reassigns the work item from returning its step.
     pub(crate) fn excludes_choosers(&self, change: &Change) -> Result<bool, Fatal> {
         let is_checked = table::return_needs(&self.kinds, Check::NotChooser);
-        Ok(is_checked && read::feature_level(change.store)? >= FeatureLevels::QUESTIONS)
+        Ok(is_checked && replay::QUESTIONS.applies(change.store)?)
     }
 
     /// Whether the state of the run allows this decision about the work item. The outcome of an earlier call can arrive after the question.
@@ -114,7 +115,7 @@ fn kind_of_item(change: &Change, step: StepIndex) -> Result<QuestionKind, Fatal>
         return Ok(kind);
     }
     let mut queue = if change.head.test { Vec::new() } else { Plan::of(facts)?.queue(facts, step) };
-    if read::feature_level(change.store)? < FeatureLevels::EFFECTS {
+    if !replay::ANY_OPEN_ACTION.applies(change.store)? {
         // 0.5.0 looks only at the last action, which can be done before the others after a rework.
         queue = Vec::from_iter(queue.pop());
     }

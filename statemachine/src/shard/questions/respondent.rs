@@ -16,9 +16,9 @@ use quorate_proto::{Assigned, Caller, CallerKind, FeatureLevels, Grant, Refusal,
 use quorate_views::{Fields, Raw};
 
 use super::pending::PendingQuestion;
-use super::released::{self, level_6};
 use super::table::{self, Denial, FirstAnswer, Person, Rules, Ruling};
 use super::waivers::{self, StoredAnswer, Waiver};
+use crate::replay;
 use crate::rights;
 use crate::shard::actions::plan::Plan;
 use crate::shard::people::assignee::is_assignee;
@@ -91,13 +91,13 @@ impl<'a> Respondent<'a> {
             Some(AllowedBy::Group(group)) => caller.groups.contains(group),
             Some(AllowedBy::Nobody) => false,
         };
-        let release = match read::feature_level(*store)? {
-            FeatureLevels::EFFECTS.. => Release::Present,
-            FeatureLevels::QUESTIONS => {
-                let closed = stopping.iter().filter_map(|(_, limit)| *limit).find(|limit| !names_her(limit));
-                Release::Level6 { not_named_by: closed.and_then(|limit| limit.allowed_by.clone()) }
-            }
-            _ => Release::Earlier { waits_for_owner: restored::waits_for_owner(change, step)? },
+        let release = if replay::WAIVERS_BY_LIMIT.applies(*store)? {
+            Release::Present
+        } else if replay::QUESTIONS.applies(*store)? {
+            let closed = stopping.iter().filter_map(|(_, limit)| *limit).find(|limit| !names_her(limit));
+            Release::Level6 { not_named_by: closed.and_then(|limit| limit.allowed_by.clone()) }
+        } else {
+            Release::Earlier { waits_for_owner: restored::waits_for_owner(change, step)? }
         };
         let is_present = matches!(release, Release::Present);
         let waived = stopping.iter().filter(|(_, limit)| !is_present || limit.is_some_and(names_her));
@@ -124,7 +124,8 @@ impl<'a> Respondent<'a> {
                 person.excluded_from_approval = person.excluded_from_approval.or(excluded.reason(names()).cloned());
             }
             if !is_present && person.excluded_from_approval.is_none() {
-                let tier = level_6::renewed_tier(Facts::of(change), rules, step, pending.question.as_ref(), caller)?;
+                let tier =
+                    replay::level_6::renewed_tier(Facts::of(change), rules, step, pending.question.as_ref(), caller)?;
                 person.excluded_from_approval = tier.map(ExclusionReason::Approver);
             }
             recorded_rules = rules_for_auditors(change, rules, &approvals, caller);
@@ -149,7 +150,12 @@ impl<'a> Respondent<'a> {
             }
             Release::Present | Release::Level6 { .. } => table::ruling(&pending.kinds, answer, person, *rules),
             Release::Earlier { waits_for_owner } => {
-                let checks = released::rules::checks(&pending.kinds, answer, pending.item.is_some(), *waits_for_owner);
+                let checks = replay::questions::checks::before_answer(
+                    &pending.kinds,
+                    answer,
+                    pending.item.is_some(),
+                    *waits_for_owner,
+                );
                 table::apply(checks.as_deref(), person, *rules)
             }
         }

@@ -7,8 +7,9 @@ use quorate_proto::codec::{self, Named};
 use quorate_proto::question::{Answer, Question, QuestionKind, StopCause};
 use serde::{Deserialize, Serialize};
 
-use super::released::subjects;
 use super::seen::Acceptance;
+use crate::replay;
+use crate::replay::questions::subjects;
 use crate::shard::actions::comparison::with_destination;
 use crate::shard::actions::plan::Plan;
 use crate::shard::run::advance::position;
@@ -157,7 +158,7 @@ pub(crate) fn grant(
 ) -> Result<(), Fatal> {
     let mut waivers = asked_for(question, position(step)?, &change.head.steps[step]);
     waivers.retain(|waiver| !matches!(waiver, Waiver::Limit { name, .. } if !limits.contains(name)));
-    if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
+    if !replay::QUESTIONS.applies(change.store)? {
         return subjects::grant(change, &waivers, person);
     }
     let first = if let Question::StoppedCall(stopped) = question { stopped.first_person.first() } else { None };

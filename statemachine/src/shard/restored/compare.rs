@@ -35,8 +35,8 @@ const ACTS_MAX: usize = 100;
 #[derive(Default)]
 pub struct Comparison {
     pub keeps_protections: bool,
-    /// Describes the restore in the records of runs. `None` below feature level 5, where they have no such event.
-    pub summary: Option<String>,
+    /// Describes the restore in the records of runs.
+    pub summary: String,
     /// The runs that operators have asked to erase, at any time.
     pub erasures: BTreeSet<RunId>,
     /// The runs in `erasures` that the comparison has erased again.
@@ -350,7 +350,7 @@ impl Shard<'_> {
     fn record(&mut self, run: RunId, mut undone: Vec<String>) -> Result<(), Fatal> {
         let more = undone.split_off(undone.len().min(ACTS_MAX)).len();
         undone.extend((more > 0).then(|| format!("and {more} more")));
-        self.change(run, self.all.summary.clone().map(|summary| Event::Restored { summary, undone }))
+        self.change(run, Some(Event::Restored { summary: self.all.summary.clone(), undone }))
     }
 
     /// Applies a change to a run. Without an event, the run changes only if a step in doubt is open: each change escalates those.

@@ -3,7 +3,7 @@
 use quorate_proto::question::Question;
 use serde::{Deserialize, Serialize};
 
-use crate::shard::questions::released::notes;
+use crate::replay::questions::notes;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Doubt {

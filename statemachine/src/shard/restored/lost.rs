@@ -6,7 +6,8 @@
 use quorate_proto::codec;
 use sha2::{Digest as _, Sha256};
 
-use super::{Doubts, has_confirmations};
+use super::Doubts;
+use crate::replay;
 use crate::shard::request_ids::run_keys::key_of;
 use crate::shard::rules;
 use crate::shard::run::change::Change;
@@ -63,7 +64,9 @@ pub(super) fn by_content(head: &Head, key: Option<&str>, by_requester: bool) -> 
 }
 
 fn similar(change: &Change) -> Result<Vec<Key>, Fatal> {
-    if change.store.get(&by_process(&change.head).encode())?.is_none() || !has_confirmations(change.store)? {
+    if change.store.get(&by_process(&change.head).encode())?.is_none()
+        || !replay::CONFIRMATIONS.applies(change.store)?
+    {
         return Ok(Vec::new());
     }
     let key = business_key(change.store, &change.head, &change.journal)?;
@@ -84,7 +87,7 @@ pub(super) fn take(change: &mut Change) -> Result<Option<Doubts>, Fatal> {
         }
     }
     if let Some(doubts) = found.as_ref().filter(|_| change.head.ended.is_none())
-        && has_confirmations(change.store)?
+        && replay::CONFIRMATIONS.applies(change.store)?
     {
         change.emit(Event::Restored { summary: SUMMARY.to_owned(), undone: doubts.facts() })?;
     }

@@ -27,7 +27,6 @@ pub use self::table::count_waiting;
 use super::actions::plan::{ActionRow, Plan};
 use super::actions::state::State;
 use super::questions::ask::ask;
-use super::questions::released::subjects;
 use super::refuse;
 use super::run::advance::position;
 use super::run::change::Change;
@@ -37,6 +36,8 @@ use super::run::head::{StepHead, StepState};
 use super::storage::keys::Key;
 use super::storage::read;
 use super::tools::{self, Calls, announced};
+use crate::replay;
+use crate::replay::questions::subjects;
 use crate::store::{Fatal, Read, Store};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,14 +75,6 @@ pub(super) fn doubts(store: &dyn Read, run: RunId) -> Result<Doubts, Fatal> {
     Ok(read::row(store, &Key::Doubts { run })?.unwrap_or_default())
 }
 
-fn has_confirmations(store: &dyn Read) -> Result<bool, Fatal> {
-    Ok(read::feature_level(store)? >= FeatureLevels::CONFIRMATIONS)
-}
-
-fn has_questions(store: &dyn Read) -> Result<bool, Fatal> {
-    Ok(read::feature_level(store)? >= FeatureLevels::QUESTIONS)
-}
-
 fn is_with_agents(step: &StepHead) -> bool {
     matches!(step.state, Some(StepState::Ready | StepState::Claimed))
 }
@@ -97,7 +90,7 @@ pub(super) fn confirmed_steps(change: &Change, doubts: &Doubts) -> Vec<StepIndex
 pub(super) fn waits_for_owner(change: &Change, step: StepIndex) -> Result<bool, Fatal> {
     let doubts = doubts(change.store, change.head.run)?;
     let is_shown = doubts.steps.get(&change.process().steps[step].id).is_some_and(|doubt| doubt.is_shown);
-    Ok(is_shown && has_confirmations(change.store)?)
+    Ok(is_shown && replay::CONFIRMATIONS.applies(change.store)?)
 }
 
 /// `needs_check` has that property of each doubt of a run.
@@ -127,7 +120,7 @@ pub(super) fn escalate_doubts(change: &mut Change, is_new: bool) -> Result<(), F
             continue;
         }
         if is_with_agents(&change.head.steps[index]) {
-            if has_questions(change.store)? {
+            if replay::QUESTIONS.applies(change.store)? {
                 ask_about(change, index, &doubt)?;
             } else {
                 subjects::escalate(change, index, doubt.note.clone())?;
@@ -159,7 +152,7 @@ fn ask_about(change: &mut Change, step: StepIndex, doubt: &Doubt) -> Result<(), 
 /// can give it new actions.
 fn is_settled(change: &Change, step: StepIndex) -> Result<bool, Fatal> {
     let calls = Calls::in_change(change, step)?;
-    if calls.rows.iter().all(|row| row.state() != CallState::Happened) || !has_questions(change.store)? {
+    if calls.rows.iter().all(|row| row.state() != CallState::Happened) || !replay::QUESTIONS.applies(change.store)? {
         return Ok(false);
     }
     let facts = Facts::of(change);
@@ -185,7 +178,7 @@ fn is_answered(change: &Change, step: u32, doubt: &Doubt) -> Result<bool, Fatal>
             *of == step && is_about_restore && answer.0.answer == wanted
         })
     };
-    let (is_returned, is_completed) = if has_questions(change.store)? {
+    let (is_returned, is_completed) = if replay::QUESTIONS.applies(change.store)? {
         (has_answer(Answer::Return), has_answer(Answer::Complete))
     } else {
         (
@@ -193,7 +186,7 @@ fn is_answered(change: &Change, step: u32, doubt: &Doubt) -> Result<bool, Fatal>
             events().any(|event| matches!(event, Event::Completed { step: of, .. } if *of == step)),
         )
     };
-    if doubt.needs_check() || !has_confirmations(change.store)? {
+    if doubt.needs_check() || !replay::CONFIRMATIONS.applies(change.store)? {
         return Ok(doubt.is_shown && (is_returned || is_completed));
     }
     // Others than owners complete steps, and a rework can lead there again.

@@ -18,6 +18,7 @@ use super::head::{Head, Pointer};
 use super::held::HeldEvents;
 use super::journal::Journal;
 use super::notices::{Receivers, item_details, notification};
+use crate::replay;
 use crate::shard::rules;
 pub use crate::shard::storage::batch::WriteBatch;
 use crate::shard::storage::definitions::Definitions;
@@ -147,7 +148,7 @@ impl<'a> Change<'a> {
 
     pub(crate) fn with_owners(&self, mut receivers: Receivers) -> Result<Receivers, Fatal> {
         let access = rules::get(self.store, &self.head.org, &self.head.process)?.access;
-        if !access.owners.is_empty() && read::feature_level(self.store)? >= quorate_proto::FeatureLevels::CONTROLS {
+        if !access.owners.is_empty() && replay::OWNER_NOTICES.applies(self.store)? {
             receivers = receivers.and_owners(&access);
         }
         Ok(receivers)

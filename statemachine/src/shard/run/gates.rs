@@ -19,6 +19,7 @@ use super::event::{Event, Record};
 use super::head::{Head, StepState};
 use super::journal::Journal;
 use crate::gates::{Graph, Needs, OpenRoutes, approval, cost, following};
+use crate::replay;
 use crate::shard::actions::judge;
 use crate::shard::actions::plan::Plan;
 use crate::shard::storage::keys::Key;
@@ -255,7 +256,7 @@ pub(crate) fn why_needed(facts: Facts<'_>, gates: &Gates, approval: &str) -> Res
 /// An entry that changes up to `runs_max` runs counts this one so many times, so that costly gates do not block the shard.
 pub(crate) fn weight(change: &Change, runs_max: usize) -> Result<usize, Fatal> {
     let gates = change.gates()?;
-    if gates.is_empty() || read::feature_level(change.store)? < FeatureLevels::GATE_COSTS {
+    if gates.is_empty() || !replay::GATE_COSTS.applies(change.store)? {
         return Ok(1);
     }
     let of_actions = Plan::of(Facts::of(change))?.weight(runs_max);

@@ -1,7 +1,7 @@
 //! Steps whose lease ends again and again, for example because they crash their agent (LEASE-REPEATED).
 //!
-//! The count is that of the step's row in [`super::stuck`]. All rules here start at feature level 2. At that level, such a step is
-//! *deferred*: `get_work` lists it only if no other work is ready. From level 3 on, it is paused for the same time.
+//! The count is that of the step's row in [`super::stuck`]. Such a step is paused. Before
+//! [`PAUSES_AFTER_LEASES`](crate::replay::PAUSES_AFTER_LEASES), it was *deferred*: `get_work` lists it only if no other work is ready.
 
 use agentprocess::StepIndex;
 use agentprocess::json::Object;
@@ -9,6 +9,7 @@ use agentprocess::time::{Span, Timestamp};
 use quorate_proto::{FeatureLevels, codec};
 
 use super::stuck::{Failures, failures_key};
+use crate::replay;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::event::Event;
@@ -28,10 +29,6 @@ const FIRST_DELAY: Span = Span(10 * 60_000);
 const DELAY_MAX: Span = Span(4 * 3_600_000);
 /// A step is no longer deferred once its run has changed this often.
 const ROWS_MAX: usize = 64;
-
-fn is_enabled(store: &dyn Read) -> Result<bool, Fatal> {
-    Ok(read::feature_level(store)? >= FeatureLevels::FLEETS)
-}
 
 /// Returns the number of ended leases from which the rules apply.
 pub(crate) fn limit(store: &dyn Read) -> Result<u32, Fatal> {
@@ -55,18 +52,19 @@ pub(crate) fn count(store: &dyn Read, head: &Head, step: StepIndex) -> Result<u3
 /// Whether a person returns the step to the agents. That ends the series.
 pub(crate) fn restarts_count(store: &dyn Read, events: &[Event], position: u32) -> Result<bool, Fatal> {
     Ok(events.iter().any(|event| matches!(event, Event::Returned { step, .. } if *step == position))
-        && is_enabled(store)?)
+        && replay::REPEATED_LEASES.applies(store)?)
 }
 
 /// Ends a lease whose time is over. Operators are told when the count reaches the limit, and each time that it has doubled.
 pub(crate) fn end_lease(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
     change.emit(Event::LeaseEnded { step: position(step)? })?;
-    let level = read::feature_level(change.store)?;
-    if level < FeatureLevels::FLEETS || crate::shard::tools::after_claim(change, step)? {
+    if !replay::REPEATED_LEASES.applies(change.store)? || crate::shard::tools::after_claim(change, step)? {
         return Ok(());
     }
     let (ended, limit) = (count(change.store, &change.head, step)?.saturating_add(1), limit(change.store)?.max(1));
-    if let Some(beyond) = ended.checked_sub(limit).filter(|_| level >= FeatureLevels::GIVE_BACK) {
+    if let Some(beyond) = ended.checked_sub(limit)
+        && replay::PAUSES_AFTER_LEASES.applies(change.store)?
+    {
         change.emit(Event::Paused { step: position(step)?, until: change.at.plus(delay(beyond)) })?;
     }
     if ended.is_multiple_of(limit) && (ended / limit).is_power_of_two() {
@@ -82,7 +80,7 @@ pub(crate) fn end_lease(change: &mut Change, step: StepIndex) -> Result<(), Fata
 /// Whether `get_work` leaves a ready step out while other work is ready.
 pub(crate) fn is_deferred(store: &dyn Read, head: &Head, step: StepIndex, at: Timestamp) -> Result<bool, Fatal> {
     let ended = count(store, head, step)?;
-    if ended == 0 || !is_enabled(store)? {
+    if ended == 0 || !replay::REPEATED_LEASES.applies(store)? {
         return Ok(false);
     }
     let Some(beyond) = ended.checked_sub(limit(store)?) else { return Ok(false) };

@@ -7,6 +7,7 @@ use agentprocess::json::{Object, Value};
 use agentprocess::{Process, Step, StepKind, most_similar};
 use quorate_proto::{FeatureLevels, StuckCause, WorkKey, codec};
 
+use crate::replay;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::run::event::Event;
 use crate::shard::run::head::{Head, Pointer, StepState};
@@ -75,7 +76,7 @@ pub(crate) fn update(
         }
     }
     if let Some(name) = held.filter(|name| after.ended.is_none() && !is_awaited(process, name))
-        && read::feature_level(store)? >= FeatureLevels::BINDINGS
+        && replay::UNAWAITED_EVENTS.applies(store)?
     {
         let meant = likely(store, process, after, name)?.map(|(position, _)| position);
         let open = (0..).zip(&after.steps).find(|(_, state)| state.is_open()).map(|(position, _)| position);
@@ -110,7 +111,7 @@ pub(crate) fn view(store: &dyn Read, process: &Process, head: &Head, place: Poin
 
 /// Adds the events that an open run holds to its `item`, by name and then oldest first.
 pub(crate) fn add_held(store: &dyn Read, process: &Process, head: &Head, item: &mut Object) -> Result<(), Fatal> {
-    if head.held_bytes == 0 || read::feature_level(store)? < FeatureLevels::BINDINGS {
+    if head.held_bytes == 0 {
         return Ok(());
     }
     let rows = store.scan(all_held(head.run), false, SHOWN_MAX + 1)?;

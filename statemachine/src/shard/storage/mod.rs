@@ -6,7 +6,7 @@ pub mod index;
 mod key_parts;
 pub mod keys;
 pub mod ranges;
-pub(super) mod read;
+pub(crate) mod read;
 pub mod rows;
 pub mod usage;
 pub mod verify;

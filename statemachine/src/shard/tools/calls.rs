@@ -13,6 +13,7 @@ use quorate_views::tool_rule::ToolRuleView;
 use serde::{Deserialize, Serialize};
 
 use super::conceal;
+use crate::replay;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, ToolEvent};
@@ -245,7 +246,7 @@ impl Calls {
     /// Returns a step's calls, including what the change has stored so far. They have their details exactly from feature level 5 on.
     pub(crate) fn in_change(change: &Change, step: StepIndex) -> Result<Self, Fatal> {
         let mut calls = Self::with_written(Facts::of(change), position(step)?)?;
-        if !calls.has_details && read::feature_level(change.store)? >= FeatureLevels::OUTCOMES {
+        if !calls.has_details && replay::OUTCOMES.applies(change.store)? {
             calls.add_details(&change.journal, &change.head.steps[step])?;
         }
         Ok(calls)

@@ -14,6 +14,7 @@ use super::conceal::{self, digest, digests};
 use super::objection::Objection;
 use super::repeats::{self, RepeatDecision};
 use super::{CallRow, Calls, view};
+use crate::replay;
 use crate::shard::actions::{judge, plan, shown};
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, ToolEvent};
@@ -61,10 +62,9 @@ pub(crate) fn permission(
     let mut plan = if calls.has_details {
         repeats::plan(calls, &row, in_try, is_single, &BTreeSet::new())
     } else {
-        repeats::plan_at_level_4(calls, &row, &change.head.steps[step])
+        replay::level_4::plan_repeat(calls, &row, &change.head.steps[step])
     };
-    let has_way_out =
-        matches!(plan, RepeatDecision::Ambiguous(_)) && read::feature_level(change.store)? >= FeatureLevels::QUESTIONS;
+    let has_way_out = matches!(plan, RepeatDecision::Ambiguous(_)) && replay::REFUSED_TWINS.applies(change.store)?;
     if has_way_out && in_try.is_none() {
         plan = repeats::plan(calls, &row, in_try, is_single, &refused_in_claim(change, calls)?);
     }

@@ -52,9 +52,6 @@ pub fn entry(store: &dyn Read, org: &str, token: &Token, mut entry: CallEntry) -
     {
         entry = CallEntry::BeginWithSchema(call.clone(), *in_try, schema.clone());
     }
-    if read::feature_level(store)? < FeatureLevels::OUTCOMES {
-        entry = at_level_4(entry);
-    }
     match &mut entry {
         CallEntry::Begin(call)
         | CallEntry::BeginInTry(call, _)
@@ -84,25 +81,6 @@ pub fn entry(store: &dyn Read, org: &str, token: &Token, mut entry: CallEntry) -
         }
     }
     Ok(entry)
-}
-
-/// The entry as replicas of 0.3.0 can read it.
-#[expect(clippy::match_same_arms, reason = "each arm has its own reason")]
-fn at_level_4(entry: CallEntry) -> CallEntry {
-    match entry {
-        CallEntry::BeginInTry(call, _)
-        | CallEntry::BeginWithSchema(call, ..)
-        | CallEntry::BeginWithDefinition(call, ..) => CallEntry::Begin(call),
-        CallEntry::EndWithStatus { number, mut result, .. } => {
-            if result.outcome == CallOutcome::NotMade {
-                result.outcome = CallOutcome::Failed;
-            }
-            CallEntry::End { number, result }
-        }
-        CallEntry::Begin(_) | CallEntry::End { .. } | CallEntry::Reads(_) | CallEntry::Receipt => entry,
-        // Their tools need feature level 5.
-        CallEntry::Withdraw { .. } | CallEntry::BeginAction { .. } | CallEntry::Cleared(..) => entry,
-    }
 }
 
 /// Keeps the smallest values that fit. Without `bytes_max`, all are secret.

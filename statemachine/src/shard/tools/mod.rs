@@ -7,7 +7,6 @@
 //! step. She finds the payment, and says that it happened. The next worker asks for the refund again, and gets her reference as its result.
 
 pub mod announced;
-pub mod backfill;
 pub(crate) mod calls;
 pub(crate) mod check;
 pub mod conceal;
@@ -16,7 +15,7 @@ pub mod masking;
 mod new_call;
 pub(crate) mod objection;
 pub mod receipts;
-mod repeats;
+pub(crate) mod repeats;
 pub(crate) mod required;
 pub mod sent;
 pub(crate) mod size;
@@ -48,6 +47,7 @@ use super::run::head::{Head, StepState};
 use super::storage::keys::{Key, Tag};
 use super::storage::read;
 use crate::key_bytes::range;
+use crate::replay;
 use crate::store::{Fatal, Read, Store};
 
 pub(crate) fn event(step: u32, event: ToolEvent) -> Event {
@@ -56,7 +56,7 @@ pub(crate) fn event(step: u32, event: ToolEvent) -> Event {
 
 /// Follows each change of a run, so that no way to end a claim or a run forgets a call.
 pub(crate) fn after_change(change: &mut Change, before: &Head) -> Result<(), Fatal> {
-    if read::feature_level(change.store)? < FeatureLevels::OUTCOMES {
+    if !replay::OUTCOMES.applies(change.store)? {
         return Ok(());
     }
     let has_moved = |step: &usize| before.steps[*step].state != change.head.steps[*step].state;
@@ -112,7 +112,7 @@ pub(crate) fn after_claim(change: &mut Change, step: StepIndex) -> Result<bool, 
 /// Handles a step whose gate has reopened. The block dropped its escalation and its [`Round`], so agents would repeat the calls that
 /// it has made since its last completion. If there are any, a person gets the step.
 pub(crate) fn after_block(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
-    if read::feature_level(change.store)? < FeatureLevels::REOPENED_CALLS {
+    if !replay::REOPENED_CALLS.applies(change.store)? {
         return Ok(());
     }
     let calls = Calls::in_change(change, step)?;

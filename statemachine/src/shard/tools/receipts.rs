@@ -14,6 +14,7 @@ use quorate_proto::tools::Approved;
 use quorate_proto::{Caller, Claim, FeatureLevels, Refusal};
 
 use super::{Calls, check, view};
+use crate::replay;
 use crate::shard::actions::shown;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
@@ -44,7 +45,7 @@ pub(crate) fn record_if_due(
     step: StepIndex,
     tool: Option<&str>,
 ) -> Result<(), Fatal> {
-    if statement(Facts::of(change), rules, step, tool)?.is_some() && has_record(change.store)? {
+    if statement(Facts::of(change), rules, step, tool)?.is_some() && replay::RECORDED_RECEIPTS.applies(change.store)? {
         record(change, step)?;
     }
     Ok(())
@@ -110,15 +111,8 @@ fn held_by<'a>(head: &'a Head, position: u32, holder: &str) -> Option<&'a ClaimH
     head.steps.get(position as usize)?.claim.as_ref().filter(|claim| claim.holder == holder)
 }
 
-fn has_record(store: &dyn Read) -> Result<bool, Fatal> {
-    Ok(read::feature_level(store)? >= FeatureLevels::OUTCOMES)
-}
-
 /// Whether a receipt for the step's lease would be off the record.
 fn lacks_event(store: &dyn Read, head: &Head, position: u32) -> Result<bool, Fatal> {
-    if !has_record(store)? {
-        return Ok(false);
-    }
     let journal = Journal::new(store, head.run);
     for revision in (1..=head.revision).rev().take(ROWS_MAX) {
         for event in journal.row(revision)?.events.iter().rev() {

@@ -13,7 +13,7 @@ use crate::shard::run::head::StepHead;
 
 /// A number names an earlier call of the step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum RepeatDecision {
+pub(crate) enum RepeatDecision {
     /// Make the call, with the key of these parts.
     Make { identity: String, effect: u32 },
     /// An equal earlier call, with this number, has a result.
@@ -115,25 +115,4 @@ fn open_key<'a>(calls: &'a Calls, new: &CallRow, effects: &[(u32, &CallRow)]) ->
 fn with_new_key(calls: &Calls, new: &CallRow) -> RepeatDecision {
     let last = calls.rows.iter().filter(|old| old.identity == new.identity).map(|old| old.effect).max();
     RepeatDecision::Make { identity: new.identity.clone(), effect: last.map_or(1, |last| last + 1) }
-}
-
-/// Replicas of 0.3.0 decide like this, and all replicas must agree.
-pub(super) fn plan_at_level_4(calls: &Calls, new: &CallRow, step: &StepHead) -> RepeatDecision {
-    let is_done_before = |old: &CallRow| {
-        let is_same = old.identity == new.identity && old.round == new.round;
-        is_same && old.counts() && !old.is_of_claim && old.outcome() == CallOutcome::Done
-    };
-    if let Some((number, _)) = (1..).zip(&calls.rows).find(|(_, old)| !new.is_repeatable && is_done_before(old)) {
-        return RepeatDecision::Repeat(number);
-    }
-    let ends_key = |old: &CallRow| match old.outcome() {
-        CallOutcome::Done => old.is_freed() || old.is_of_present_claim(step),
-        CallOutcome::Failed => old.is_freed(),
-        CallOutcome::Unknown | CallOutcome::NotMade => false,
-    };
-    let last = calls.rows.iter().rfind(|old| old.identity == new.identity);
-    RepeatDecision::Make {
-        identity: new.identity.clone(),
-        effect: last.map_or(1, |last| last.effect + u32::from(ends_key(last))),
-    }
 }

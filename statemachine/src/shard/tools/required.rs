@@ -7,6 +7,7 @@ use quorate_proto::tools::{CallOutcome, ToolRule};
 
 use super::conceal::{digest, digests};
 use super::{Calls, view};
+use crate::replay;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
@@ -23,7 +24,7 @@ pub(crate) fn issues(change: &Change, step: StepIndex) -> Result<Vec<String>, Fa
 
 /// Records the restricted tools that a just completed step has not called successfully.
 pub(crate) fn record_omitted(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
-    if read::feature_level(change.store)? < FeatureLevels::OUTCOMES {
+    if !replay::OMITTED_TOOLS.applies(change.store)? {
         return Ok(());
     }
     for tool in not_done(change, step, ToolRule::has_limits)? {

@@ -50,7 +50,7 @@ pub(crate) fn numbers(calls: &Calls, step: &StepHead) -> BTreeSet<u32> {
 }
 
 /// Makes the index agree with the calls, which the caller then stores. Tells the owners and the operators of new ones.
-pub(super) fn update(change: &mut Change, calls: &mut Calls) -> Result<(), Fatal> {
+pub(crate) fn update(change: &mut Change, calls: &mut Calls) -> Result<(), Fatal> {
     let step = calls.position as StepIndex;
     let waiting = numbers(calls, &change.head.steps[step]);
     let mut has_new = false;

@@ -1,11 +1,12 @@
 //! Nodes and placement.
 
+use quorate_statemachine::replay;
 use std::collections::BTreeSet;
 
 use quorate_proto::Code;
 use quorate_proto::catalog::{Node, NodeCommand};
 use quorate_statemachine::catalog::rows::AuditAction;
-use quorate_statemachine::catalog::{raise_feature_level, read};
+use quorate_statemachine::catalog::{read};
 
 use super::*;
 
@@ -212,7 +213,7 @@ fn shards_can_be_added_at_any_time() {
 #[test]
 fn the_feature_level_rises_if_all_nodes_support_it() {
     let mut world = World::default();
-    raise_feature_level(&mut world.state, 1).unwrap();
+    replay::raise_catalog(&mut world.state, 1).unwrap();
     run(&mut world, add_initial_nodes(&[1, 2])).unwrap();
     run(&mut world, NodeCommand::Join(node(3))).unwrap();
     run(&mut world, NodeCommand::Remove { node: 2 }).unwrap();
@@ -223,7 +224,7 @@ fn the_feature_level_rises_if_all_nodes_support_it() {
     assert_eq!(run(&mut world, raise(2, &[1, 3])), Ok(0), "the same command again changes nothing");
     assert_eq!(run(&mut world, raise(1, &[1, 3])), Err(Code::Conflict), "it never goes back");
     // The leader proposed this entry before it knew the new level.
-    raise_feature_level(&mut world.state, 1).unwrap();
+    replay::raise_catalog(&mut world.state, 1).unwrap();
     assert_eq!(read::feature_level(&world.state), Ok(2));
 }
 

@@ -1,5 +1,6 @@
 //! People who sign in to the pages.
 
+use quorate_statemachine::replay;
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -9,7 +10,7 @@ use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::{FeatureLevels, codec};
 use quorate_statemachine::catalog::keys::{Key, sign_ins};
 use quorate_statemachine::catalog::{FORGOTTEN_AFTER, FORGOTTEN_MAX, PEOPLE_MAX};
-use quorate_statemachine::catalog::{apply, raise_feature_level, read};
+use quorate_statemachine::catalog::{apply, read};
 use quorate_statemachine::store::{Fatal, MemoryStore, Read, Row, Store};
 
 /// Counts the rows that are read.
@@ -43,7 +44,7 @@ impl Store for Catalog {
 impl Catalog {
     fn at_level(level: u32) -> Self {
         let mut catalog = Self::default();
-        raise_feature_level(&mut catalog, level).unwrap();
+        replay::raise_catalog(&mut catalog, level).unwrap();
         catalog
     }
 
@@ -71,7 +72,7 @@ const START: Timestamp = Timestamp(1000);
 
 #[test]
 fn a_first_sign_in_has_a_constant_cost() {
-    let mut catalog = Catalog::at_level(FeatureLevels::PEOPLE_INDEX);
+    let mut catalog = Catalog::at_level(replay::PEOPLE_INDEX.level());
     for number in 0..600 {
         assert!(catalog.sign_in(&format!("p{number}"), START));
         assert!(catalog.reads.get() < FORGOTTEN_MAX + 10, "person {number}: {} rows", catalog.reads.get());
@@ -83,10 +84,10 @@ fn a_first_sign_in_has_a_constant_cost() {
 
 #[test]
 fn people_of_an_earlier_level_are_indexed_and_forgotten() {
-    let mut catalog = Catalog::at_level(FeatureLevels::PEOPLE_INDEX - 1);
+    let mut catalog = Catalog::at_level(replay::PEOPLE_INDEX.level() - 1);
     assert!(catalog.sign_in("gone", START) && catalog.sign_in("stays", START));
     assert_eq!(catalog.get(&Key::PersonCount("o").encode()).unwrap(), None, "an older release would differ");
-    raise_feature_level(&mut catalog, FeatureLevels::PEOPLE_INDEX).unwrap();
+    replay::raise_catalog(&mut catalog, replay::PEOPLE_INDEX.level()).unwrap();
     assert!(catalog.sign_in("stays", Timestamp(START.0 + 1)));
     assert_eq!(catalog.people(), ["gone", "stays"]);
     assert!(catalog.sign_in("new", START.plus(FORGOTTEN_AFTER)));
@@ -95,7 +96,7 @@ fn people_of_an_earlier_level_are_indexed_and_forgotten() {
 
 #[test]
 fn a_full_organization_takes_a_new_person_once_another_is_forgotten() {
-    let mut catalog = Catalog::at_level(FeatureLevels::PEOPLE_INDEX);
+    let mut catalog = Catalog::at_level(replay::PEOPLE_INDEX.level());
     assert!(catalog.sign_in("old", START));
     catalog.put(Key::PersonCount("o").encode(), codec::encode(&PEOPLE_MAX));
     assert!(!catalog.sign_in("new", START) && catalog.sign_in("old", START));

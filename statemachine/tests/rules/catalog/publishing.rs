@@ -1,5 +1,6 @@
 //! Importing and publishing drafts.
 
+use quorate_statemachine::replay;
 use std::collections::BTreeMap;
 
 use agentprocess::time::Timestamp;
@@ -47,12 +48,12 @@ fn publishing_needs_a_group_for_each_role_and_no_other_role() {
 #[test]
 fn group_names_can_have_spaces_from_feature_level_2() {
     let mut world = World::default();
-    quorate_statemachine::catalog::raise_feature_level(&mut world.state, 1).unwrap();
+    replay::raise_catalog(&mut world.state, 1).unwrap();
     world.import("demo", &process("p", &["lead"]), "one");
     let refused = world.publish("demo", "p", &[("lead", "Finance Approvers")]).unwrap_err();
     assert_eq!(refused.issues, ["roles.lead: not a group id; write 1 to 256 bytes without spaces"]);
 
-    quorate_statemachine::catalog::raise_feature_level(&mut world.state, 2).unwrap();
+    replay::raise_catalog(&mut world.state, 2).unwrap();
     for group in ["", " ", " Finance", "Finance ", "Finance\tApprovers", "Finance\nApprovers"] {
         assert!(world.publish("demo", "p", &[("lead", group)]).is_err(), "{group:?}");
     }

@@ -1,5 +1,6 @@
 //! With `second_person`, nobody alone brings an approval to herself.
 
+use quorate_statemachine::replay;
 use quorate_proto::FeatureLevels;
 use quorate_proto::bindings::Principal;
 use quorate_statemachine::shard::keys::Tag;
@@ -16,7 +17,7 @@ fn demand(w: &mut World, process: &str) {
 
 /// Kim has the approval.
 fn asked() -> (World, RunId) {
-    let mut w = world_at(FeatureLevels::CHOOSERS);
+    let mut w = world_at(replay::CHOOSERS.level());
     demand(&mut w, "typed");
     let run = ask(&mut w, &member("mira"), "kim");
     (w, run)
@@ -66,7 +67,7 @@ fn an_assignee_who_shares_her_own_approval_can_still_give_it() {
 
 #[test]
 fn a_new_rule_covers_earlier_reassignments_and_a_second_move_does_not_lift_it() {
-    let mut w = world_at(FeatureLevels::CHOOSERS);
+    let mut w = world_at(replay::CHOOSERS.level());
     let by = person("olga", &["g_ops", "g_rev"]);
     let run = ask(&mut w, &member("mira"), "kim");
     reassign(&mut w, &by, first(run), address("olga")).unwrap();
@@ -79,7 +80,7 @@ fn a_new_rule_covers_earlier_reassignments_and_a_second_move_does_not_lift_it() 
 
 #[test]
 fn level_4_records_no_chooser() {
-    let mut w = world_at(FeatureLevels::CONTROLS);
+    let mut w = world_at(replay::WIDE_FOUR_EYES.level());
     let run = ask(&mut w, &member("mira"), "kim");
     reassign(&mut w, &olga(), first(run), address("olga")).unwrap();
     assert_eq!(w.store.scan(Tag::Choosers.all(), false, 1).unwrap(), []);

@@ -20,7 +20,7 @@ fn new_node(number: u16, expect: u16, wipes: u8) -> NodeInfo {
         expect,
         shards: 4,
         replication_factor: 3,
-        levels: FeatureLevels::SUPPORTED,
+        levels: FeatureLevels::SERVED,
         stage: BootstrapStage::New,
     }
 }

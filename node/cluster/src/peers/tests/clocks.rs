@@ -41,7 +41,7 @@ impl TestCluster {
             let offset = Arc::clone(&ahead_ms);
             let system = move || Timestamp(Clock::system().now().0 + offset.load(Ordering::Relaxed));
             let clock = Arc::new(Clock::steady(system, SKEW_MS_MAX));
-            let node = RaftNode::start_with(number, Arc::default(), Arc::clone(&clock), FeatureLevels::SUPPORTED).await;
+            let node = RaftNode::start_with(number, Arc::default(), Arc::clone(&clock), FeatureLevels::SERVED).await;
             let limits = HealthLimits { clock_skew_ms_max: SKEW_MS_MAX, ..HealthLimits::default() };
             cluster.controls.push(node.run_control(identity(number), &limits));
             cluster.nodes.push(node);
@@ -174,9 +174,8 @@ async fn two_starting_nodes_with_different_clocks_wait_for_the_third() {
 async fn no_node_is_elected_before_its_clock_was_checked() {
     let mut nodes = Vec::new();
     for number in 1..=3 {
-        nodes.push(
-            RaftNode::start_with(number, Arc::default(), Arc::new(Clock::system()), FeatureLevels::SUPPORTED).await,
-        );
+        nodes
+            .push(RaftNode::start_with(number, Arc::default(), Arc::new(Clock::system()), FeatureLevels::SERVED).await);
     }
     connect_all(&nodes);
     tokio::time::sleep(ELECTION_TIME).await;

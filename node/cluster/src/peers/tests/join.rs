@@ -32,7 +32,7 @@ async fn start_member(number: u8, result: Result<Identity, JoinError>) -> (Strin
         expect: 2,
         shards: 1,
         replication_factor: 2,
-        levels: FeatureLevels::SUPPORTED,
+        levels: FeatureLevels::SERVED,
         stage: BootstrapStage::Member { cluster: [7; 16], node: number.into() },
     };
     let local = local_node(number.into(), address);
@@ -57,7 +57,7 @@ async fn a_new_node_asks_the_next_member_if_one_cannot_add_it() {
     let settings = BootstrapSettings {
         join: vec![cut_off, connected],
         join_token: Some("token".to_owned()),
-        levels: FeatureLevels::SUPPORTED,
+        levels: FeatureLevels::SERVED,
         ..BootstrapSettings::default()
     };
     let (engine, connector) = (Memory::new(), plain_connector());

@@ -31,7 +31,7 @@ pub(super) struct RaftNode {
 
 impl RaftNode {
     async fn start(number: u64, engine: Arc<Memory>) -> Self {
-        let node = Self::start_with(number, engine, Arc::new(Clock::system()), FeatureLevels::SUPPORTED).await;
+        let node = Self::start_with(number, engine, Arc::new(Clock::system()), FeatureLevels::SERVED).await;
         node.groups.set_electable(true);
         node
     }

@@ -107,35 +107,13 @@ async fn evidence_and_events_need_their_tools() {
 }
 
 #[tokio::test]
-async fn a_second_person_needs_feature_level_5() {
-    let clock = Arc::new(Clock::system());
-    let levels = FeatureLevels { oldest: 1, newest: 4 };
-    let options = Options { levels, ..Options::alone(1, Arc::clone(&clock), Arc::new(Memory::new())) };
-    let server = TestServer::over(RaftGroups::start(options).await.unwrap(), clock);
-    server.import(BASE).await;
-    let (_, answer) = server.call(TestCaller::Operator, "PUT", "/processes/p/bindings", "second_person: true").await;
-    assert!(answer["error"].to_string().contains("level 5"), "{answer}");
-}
-
-/// Nodes of the previous release could not read the log entry that installs a workflow.
-#[tokio::test]
-async fn workflows_need_feature_level_2() {
+async fn workflows_are_checked_and_published() {
     let example = include_str!("../../../../../examples/supplier-screening/PROCESS.md");
-    let roles = json!({ "finance-approver": "g_finance" });
-    for level in [1, 2] {
-        let clock = Arc::new(Clock::system());
-        let levels = FeatureLevels { oldest: 1, newest: level };
-        let options = Options { levels, ..Options::alone(1, Arc::clone(&clock), Arc::new(Memory::new())) };
-        let server = TestServer::over(RaftGroups::start(options).await.unwrap(), clock);
-        let (_, issues) = server.error("POST", "/drafts", example.replace(" : 'decline'", "")).await;
-        assert!(issues[0].starts_with("line 29: steps[0].workflow.steps.route.value: CEL: "), "{issues:?}");
-        assert_eq!(server.import(example).await["profiles"], json!(["workflow-1"]));
-        if level == 1 {
-            let request = json!({ "roles": roles }).to_string();
-            let (_, issues) = server.error("POST", "/processes/supplier-screening/publish", request).await;
-            assert!(issues[0].starts_with("steps[0].workflow: needs profile workflow-1"), "{issues:?}");
-        } else {
-            server.publish("supplier-screening", roles.clone()).await;
-        }
-    }
+    let clock = Arc::new(Clock::system());
+    let options = Options::alone(1, Arc::clone(&clock), Arc::new(Memory::new()));
+    let server = TestServer::over(RaftGroups::start(options).await.unwrap(), clock);
+    let (_, issues) = server.error("POST", "/drafts", example.replace(" : 'decline'", "")).await;
+    assert!(issues[0].starts_with("line 29: steps[0].workflow.steps.route.value: CEL: "), "{issues:?}");
+    assert_eq!(server.import(example).await["profiles"], json!(["workflow-1"]));
+    server.publish("supplier-screening", json!({ "finance-approver": "g_finance" })).await;
 }

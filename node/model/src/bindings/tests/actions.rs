@@ -81,7 +81,6 @@ fn a_rule_is_stored_with_its_inferred_steps_and_written_as_it_was_read() {
     {
         let read = |text: &str| read_for(source, &BindingsFile::default(), text.as_bytes()).unwrap().0;
         let file = read(&text);
-        assert!(needs_outcomes(&file.bindings));
         assert_eq!(read(&file.to_yaml()), file);
         for json in [file.to_json(), yaml_file::read(&text).unwrap().0] {
             assert!(validator.is_valid(&serde_json::from_str(&json.to_string()).unwrap()), "{json}");

@@ -136,14 +136,11 @@ fn exists_opens_a_gate_only_for_a_value_that_was_left_out() {
 }
 
 #[test]
-fn each_rule_of_level_5_is_written_said_and_in_the_schema() {
+fn each_rule_for_calls_and_deliveries_is_written_said_and_in_the_schema() {
     let schema = serde_json::from_str(include_str!("../../../../../schemas/bindings.json")).unwrap();
     let validator = jsonschema::validator_for(&schema).unwrap();
     let tool = |rule| format!("tools: {{ pay: {{ a/b: {{ {rule} }} }} }}");
     let webhook = |more| format!("inbound: {{ a: {{ secret: s, event: paid, run: /r, {more} }} }}");
-    let mut older = parse(EXAMPLE.replace("protected: full", "protected: true")).unwrap().bindings;
-    older.rules.controls.tools.steps.remove("pay");
-    assert!(!needs_outcomes(&older));
     for (text, sentence) in [
         ("second_person: true".to_owned(), "Nobody alone takes over"),
         (gate("inputs.order: { exists: false }"), "Pay needs First if Order has no value."),
@@ -159,7 +156,6 @@ fn each_rule_of_level_5_is_written_said_and_in_the_schema() {
         (webhook("if: { /tags: { contains: x } }"), "sends events if /tags contains x."),
     ] {
         let (file, _) = payment(&text).unwrap();
-        assert!(needs_outcomes(&file.bindings), "{text}");
         assert_eq!(payment(&file.to_yaml()).unwrap().0, file);
         assert!(validator.is_valid(&serde_json::from_str(&file.to_json().to_string()).unwrap()), "{text}");
         let format = |at: Timestamp| at.to_string();
@@ -170,7 +166,7 @@ fn each_rule_of_level_5_is_written_said_and_in_the_schema() {
 }
 
 #[test]
-fn an_entry_for_a_gateway_needs_level_5_and_is_no_owner() {
+fn an_entry_for_a_gateway_is_no_owner() {
     let schema = serde_json::from_str(include_str!("../../../../../schemas/bindings.json")).unwrap();
     let validator = jsonschema::validator_for(&schema).unwrap();
     for entry in ["through:key:gateway", "group:g_bots through:key:gateway", "agent:key:a through:gateway"] {
@@ -180,7 +176,7 @@ fn an_entry_for_a_gateway_needs_level_5_and_is_no_owner() {
             format!("events: {{ payment_received: ['{entry}'] }}"),
         ];
         for file in files {
-            assert!(needs_outcomes(&parse(&file).unwrap().bindings), "{file}");
+            assert!(parse(&file).is_ok(), "{file}");
         }
         let access = serde_json::json!({ "starters": [entry], "readers": [entry], "agents": { "*": [entry] } });
         assert!(validator.is_valid(&serde_json::json!({ "access": access })), "the schema refuses {entry}");

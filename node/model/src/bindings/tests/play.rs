@@ -198,8 +198,7 @@ impl Game {
     }
 
     fn apply(&mut self, command: ShardCommand) -> Option<Reply> {
-        let entry =
-            Entry { level: FeatureLevels::SUPPORTED.newest, at: NOW, origin: 1, command: Command::Shard(command) };
+        let entry = Entry { level: FeatureLevels::SERVED.newest, at: NOW, origin: 1, command: Command::Shard(command) };
         self.machine.apply(&mut self.store, &entry).unwrap().ok()
     }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use agentprocess::time::Timestamp;
 use quorate_proto::released_texts::{RELEASED_REASON, TAKEN_REASON};
 use quorate_proto::views::{Assignee, Escalated, SentEvent};
-use quorate_statemachine::shard::questions::released::notes;
+use quorate_statemachine::replay::questions::notes;
 use quorate_views::texts::MarkedNote;
 
 use self::amendments::is_amendment;

@@ -12,11 +12,11 @@ use super::test_network::{TestNetwork, start_with, wait_for_leader};
 use super::*;
 
 /// Three nodes with a published process. Each has just read the catalog, and the first one leads it.
-async fn cluster(newest: u32) -> (TestNetwork, Vec<Arc<RaftGroups>>) {
+async fn cluster() -> (TestNetwork, Vec<Arc<RaftGroups>>) {
     let network = TestNetwork::with_delay(Duration::from_millis(5));
     let mut nodes = Vec::new();
     for node in 1..=3 {
-        let options = Options { levels: FeatureLevels { oldest: 1, newest }, ..options(Arc::new(Memory::new())) };
+        let options = options(Arc::new(Memory::new()));
         nodes.push(start_with(&network, network.options_of(node, options)).await);
     }
     wait_for_leader(&nodes).await;
@@ -46,7 +46,7 @@ async fn can_start(node: &RaftGroups) -> Result<bool, Unavailable> {
 
 #[tokio::test(start_paused = true)]
 async fn a_start_needs_no_message_until_the_lease_ends() {
-    let (network, nodes) = cluster(FeatureLevels::CATALOG_LEASES).await;
+    let (network, nodes) = cluster().await;
     network.disconnect(nodes[2].node());
     assert_eq!(can_start(&nodes[2]).await, Ok(true));
     sleep(LEASE).await;
@@ -56,7 +56,7 @@ async fn a_start_needs_no_message_until_the_lease_ends() {
 
 #[tokio::test(start_paused = true)]
 async fn a_distant_node_renews_its_lease_while_runs_start() {
-    let (_network, nodes) = cluster(FeatureLevels::CATALOG_LEASES).await;
+    let (_network, nodes) = cluster().await;
     let renewals = async {
         while timeout(LEASE, nodes[2].catalog_lease_is_due()).await.is_ok() {
             nodes[2].renew_catalog_lease().await.unwrap();
@@ -76,7 +76,7 @@ async fn a_distant_node_renews_its_lease_while_runs_start() {
 
 #[tokio::test(start_paused = true)]
 async fn every_node_sees_an_answered_change_without_waiting_for_its_lease() {
-    let (_network, nodes) = cluster(FeatureLevels::CATALOG_LEASES).await;
+    let (_network, nodes) = cluster().await;
     let start = Instant::now();
     for (writer, retired) in [(0, true), (1, false), (2, true), (0, false)] {
         change(&nodes[writer], retire(retired)).await;
@@ -90,7 +90,7 @@ async fn every_node_sees_an_answered_change_without_waiting_for_its_lease() {
 
 #[tokio::test(start_paused = true)]
 async fn a_change_waits_for_the_lease_of_a_node_that_is_cut_off() {
-    let (network, nodes) = cluster(FeatureLevels::CATALOG_LEASES).await;
+    let (network, nodes) = cluster().await;
     network.disconnect(nodes[2].node());
     change(&nodes[0], retire(true)).await;
     assert!(can_start(&nodes[2]).await.is_err());
@@ -99,7 +99,7 @@ async fn a_change_waits_for_the_lease_of_a_node_that_is_cut_off() {
 
 #[tokio::test(start_paused = true)]
 async fn another_node_completes_an_interrupted_change() {
-    let (network, nodes) = cluster(FeatureLevels::CATALOG_LEASES).await;
+    let (network, nodes) = cluster().await;
     network.disconnect(nodes[2].node());
     assert!(timeout(LEASE / 5, change(&nodes[0], retire(true))).await.is_err());
     assert_eq!(can_start(&nodes[1]).await, Ok(false));
@@ -110,18 +110,10 @@ async fn another_node_completes_an_interrupted_change() {
 
 #[tokio::test(start_paused = true)]
 async fn a_machine_that_was_suspended_has_no_lease() {
-    let (network, nodes) = cluster(FeatureLevels::CATALOG_LEASES).await;
+    let (network, nodes) = cluster().await;
     network.disconnect(nodes[2].node());
     nodes[2].clock.pass(Span(60_000));
     assert!(can_start(&nodes[2]).await.is_err());
     shut_down(&nodes).await;
 }
 
-#[tokio::test(start_paused = true)]
-async fn beside_an_older_release_each_start_asks_the_leader() {
-    let (network, nodes) = cluster(FeatureLevels::CATALOG_LEASES - 1).await;
-    network.disconnect(nodes[2].node());
-    timeout(LEASE / 5, change(&nodes[0], retire(true))).await.unwrap();
-    assert!(can_start(&nodes[2]).await.is_err());
-    shut_down(&nodes).await;
-}

@@ -9,6 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_audit::record::{Chain, LineKind, SignatureLine};
 use quorate_env::object_storage::LineStream;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::{AuditKey, GroupId, Query, QueryAnswer, Refusal, codec};
 use quorate_statemachine::catalog::read::{self as catalog, AuditRow};
 
@@ -130,10 +131,8 @@ impl Api {
         }
         // A page is empty if all its rows are of deleted runs.
         while source.entries.is_empty() && source.has_more {
-            let query = Query::Audit { org: org.to_owned(), after, limit: PAGE_ENTRIES };
-            let QueryAnswer::Audit(page) = self.query(source.group, query).await? else {
-                return Err(retry("unexpected answer of the shard"));
-            };
+            let query = ask::Audit { org: org.to_owned(), after, limit: PAGE_ENTRIES };
+            let page = self.query(source.group, query).await?;
             source.has_more = page.more.is_some();
             after = page.more.unwrap_or(after);
             source.entries.extend(page.rows);

@@ -6,6 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::future::try_join_all;
 use quorate_model::sentence::subject_name;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::views::AuditEntry;
 use quorate_proto::{AuditKey, GroupId, Query, QueryAnswer, Refusal, RunId, codec};
 use quorate_raft::groups::GroupState;
@@ -118,10 +119,8 @@ impl Api {
         }
         // A page can be empty although there are more entries.
         while source.entries.is_empty() && source.has_more {
-            let query = Query::AuditBefore { org: org.to_owned(), before: source.after, limit: PAGE_ENTRIES };
-            let QueryAnswer::Audit(page) = self.query(source.group, query).await? else {
-                return Err(retry("unexpected answer of the shard"));
-            };
+            let query = ask::AuditBefore { org: org.to_owned(), before: source.after, limit: PAGE_ENTRIES };
+            let page = self.query(source.group, query).await?;
             source.has_more = page.more.is_some();
             source.after = page.more.filter(|_| page.rows.is_empty()).unwrap_or(source.after);
             source.entries.extend(page.rows);

@@ -62,9 +62,7 @@ impl Api {
     }
 
     async fn note_once(&self, caller: &Caller, id: ChangeId, process: &str, note: AuditNote) -> Result<(), Refusal> {
-        if !self.has_level(FeatureLevels::CONTROLS).await?
-            || self.read(GroupId::Catalog, |catalog| executed(catalog, id)).await?.is_some()
-        {
+        if self.read(GroupId::Catalog, |catalog| executed(catalog, id)).await?.is_some() {
             return Ok(());
         }
         let (org, by, process) = (caller.org.clone(), caller.id.clone(), process.to_owned());

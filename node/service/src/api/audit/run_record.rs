@@ -7,6 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use quorate_audit::record::{AuditKey, Chain, DataLine, FileLine, LineKind, RunLine, SignatureLine, VersionLine};
 use quorate_env::object_storage::LineStream;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::{Code, FileId, GroupId, JournalPart, Query, QueryAnswer, Refusal, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read as catalog;
@@ -124,10 +125,8 @@ impl Api {
     }
 
     async fn journal_part(&self, org: &str, run: RunId, revision: u64) -> Result<JournalPart, Refusal> {
-        let query = Query::Journal { org: org.to_owned(), run, revision };
-        let QueryAnswer::Journal(part) = self.query(group_of(run), query).await? else {
-            return Err(retry("unexpected answer of the shard"));
-        };
+        let query = ask::Journal { org: org.to_owned(), run, revision };
+        let part = self.query(group_of(run), query).await?;
         part.ok_or_else(run_not_found)
     }
 

@@ -54,22 +54,20 @@ pub(crate) struct Call {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum PeerRequest {
     Call(Box<Call>),
-    Query(Box<GroupsQuery>),
+    /// No served release sends this or the other unused variant. They keep the positions of the later ones.
+    Unused1,
     Changes(ChangesQuery),
-    /// Since feature level 2.
     Offer(OfferRequest),
-    /// Since feature level 3.
-    FreeSteps(Box<FreeStepsRequest>),
-    /// Replaces `Query` since feature level 7.
+    Unused4,
     WitnessedQuery(Box<GroupsQuery>, Witness),
-    /// Replaces `FreeSteps` since feature level 7.
     WitnessedFreeSteps(Box<FreeStepsRequest>, Witness),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum PeerResponse {
     Call(CallResponse),
-    Query(Box<QueryResponse>),
+    /// Keeps the positions of the later variants.
+    Unused1,
     Changes(Changes),
     Offer(Option<WorkKey>),
     FreeSteps(Option<FreeSteps>),
@@ -166,7 +164,7 @@ impl Api {
                         }
                         Ok(PeerResponse::Call(response)) => return Some(response),
                         Ok(
-                            PeerResponse::Query(_)
+                            PeerResponse::Unused1
                             | PeerResponse::Changes(_)
                             | PeerResponse::Offer(_)
                             | PeerResponse::FreeSteps(_)
@@ -193,21 +191,17 @@ impl Api {
     pub async fn serve(&self, request: &[u8]) -> Vec<u8> {
         let response = match codec::decode(request) {
             Ok(PeerRequest::Call(call)) => PeerResponse::Call(self.execute_forwarded(&call).await),
-            Ok(PeerRequest::Query(query)) => PeerResponse::Query(Box::new(self.answer_earlier_query(*query).await)),
             Ok(PeerRequest::WitnessedQuery(query, witness)) => {
                 let response = self.answer_query(*query, &witness).await;
                 PeerResponse::WitnessedQuery(Box::new(response), self.groups.witness(witness.node))
             }
             Ok(PeerRequest::Changes(query)) => self.answer_changes(query).await,
             Ok(PeerRequest::Offer(request)) => PeerResponse::Offer(self.offers.offer(&request.steps)),
-            Ok(PeerRequest::FreeSteps(request)) => {
-                PeerResponse::FreeSteps(self.answer_free_steps(&request, &Witness::default()).await)
-            }
             Ok(PeerRequest::WitnessedFreeSteps(request, witness)) => {
                 PeerResponse::FreeSteps(self.answer_free_steps(&request, &witness).await)
             }
-            Err(e) => {
-                PeerResponse::Call(CallResponse::Done(envelope::refused(&retry(&format!("unreadable request: {e}")))))
+            Ok(PeerRequest::Unused1 | PeerRequest::Unused4) | Err(_) => {
+                PeerResponse::Call(CallResponse::Done(envelope::refused(&retry("unreadable request"))))
             }
         };
         codec::encode(&response)
@@ -219,10 +213,6 @@ impl Api {
             Some(Leader::Node(node)) => CallResponse::NotLeader(Some(node)),
             Some(Leader::Unknown) => CallResponse::NotLeader(None),
         }
-    }
-
-    pub(crate) fn has_witnesses(&self) -> bool {
-        self.groups.feature_level() >= FeatureLevels::WITNESSES
     }
 
     pub(crate) async fn ask_peer(
@@ -260,7 +250,7 @@ impl Api {
     }
 
     pub(crate) fn is_held_for(&self, caller: &Caller) -> Result<bool, Refusal> {
-        Ok(caller.kind == CallerKind::Agent && self.has_tools_profile() && self.standing()?.stops_effects().is_some())
+        Ok(caller.kind == CallerKind::Agent && self.standing()?.stops_effects().is_some())
     }
 
     /// The shard knows only that the cluster may not act. This adds the reason to its refusal.

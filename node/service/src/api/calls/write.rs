@@ -78,10 +78,6 @@ impl Api {
 
     /// Proposes what the [`Coordinator`] of a write asks for, until the write has an outcome.
     pub(crate) async fn coordinate(&self, write: Write, target: u16) -> Result<Reply, ToolError> {
-        // A replica of an older release ignores grants, and would accept a write that the others refuse.
-        if rights::is_limited_by_grants(&write.caller) {
-            self.require_level(FeatureLevels::BINDINGS).await?;
-        }
         // An upload has looked for the home already.
         let is_upload = matches!(write.action, Action::Upload { .. });
         let home = if is_upload { target } else { self.home_of(&write.caller.org, &write.request) };

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::EvidenceKind;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::shard::{Evidence, FileCheck, Submission};
 use quorate_proto::{FileId, GroupId, Query, QueryAnswer, Refusal};
 use quorate_raft::groups::GroupState;
@@ -79,9 +80,6 @@ impl Api {
     /// The files that exist. If the claim has ended meanwhile, they are still erased with the run. A failed look-up must not change the
     /// answer to the call.
     async fn unread_files(&self, org: &str, files: &BTreeSet<FileId>) -> FileChecks {
-        if !self.has_claims_profile() {
-            return FileChecks::new();
-        }
         let infos = self.file_infos(org, &files.iter().map(FileId::to_string).collect()).await.unwrap_or_default();
         infos.into_keys().filter_map(|file| Some((file.parse().ok()?, FileCheck::Unread))).collect()
     }
@@ -101,10 +99,8 @@ impl Api {
         }
         let (mut facts, mut bytes_left) = (FileChecks::new(), FILES_BYTES_MAX);
         for (shard, files) in by_shard {
-            let query = Query::Files { org: org.to_owned(), files, bytes_max: bytes_left };
-            let QueryAnswer::Files(found) = self.query(GroupId::Shard(shard), query).await? else {
-                return Err(retry("unexpected answer of the shard"));
-            };
+            let query = ask::Files { org: org.to_owned(), files, bytes_max: bytes_left };
+            let found = self.query(GroupId::Shard(shard), query).await?;
             let too_large = || {
                 invalid(vec![format!("{argument}: the cited files have more than {FILES_BYTES_MAX} bytes in total")])
             };

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use quorate_env::fair_semaphore::FairPermits;
 use quorate_env::object_storage::STORED_PART_BYTES;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::shard::FileCheck;
 use quorate_proto::{FileId, FilePart, GroupId, Query, QueryAnswer, Refusal};
 
@@ -98,8 +99,8 @@ impl Download {
 
     /// The part that starts at `chunk`. Fails at the last one if the file does not match its hash.
     pub(crate) async fn part(&mut self, chunk: u32) -> Result<FilePart, FileError> {
-        let query = Query::File { org: self.org.clone(), file: self.file, chunk };
-        let QueryAnswer::File(Some(mut part)) = self.api.query(GroupId::Shard(self.file.0.shard), query).await? else {
+        let query = ask::File { org: self.org.clone(), file: self.file, chunk };
+        let Some(mut part) = self.api.query(GroupId::Shard(self.file.0.shard), query).await? else {
             return Err(FileError::Missing);
         };
         // No upload is empty, so its bytes are elsewhere.
@@ -120,9 +121,9 @@ impl Download {
 
     /// The leader of the shard checks the whole file before the first byte is sent.
     async fn verified_length(&self) -> Result<u64, FileError> {
-        let query = Query::Files { org: self.org.clone(), files: vec![self.file], bytes_max: u64::MAX };
+        let query = ask::Files { org: self.org.clone(), files: vec![self.file], bytes_max: u64::MAX };
         let answer = self.api.query(GroupId::Shard(self.file.0.shard), query).await?;
-        let QueryAnswer::Files(Some((facts, length))) = answer else { return Err(FileError::Missing) };
+        let Some((facts, length)) = answer else { return Err(FileError::Missing) };
         let [(file, fact)] = facts[..] else { return Err(FileError::Missing) };
         match self.api.verify_stored(&self.org, file, fact).await? {
             FileCheck::Verified(_) => Ok(length),

@@ -2,6 +2,7 @@
 //!
 //! Such a file has no chunks in its shard. Everything else about it is there.
 
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::shard::FileCheck;
 use quorate_proto::{FileId, GroupId, Query, QueryAnswer, Refusal};
 
@@ -25,8 +26,8 @@ impl Api {
     /// Whether the bytes of a file match its hash. `fact` is what its shard says, which has no bytes of some files.
     pub(crate) async fn verify_stored(&self, org: &str, file: FileId, fact: FileCheck) -> Result<FileCheck, Refusal> {
         let Some(store) = self.upload_store.as_ref().filter(|_| fact == FileCheck::Mismatch) else { return Ok(fact) };
-        let query = Query::File { org: org.to_owned(), file, chunk: 0 };
-        let QueryAnswer::File(Some(part)) = self.query(GroupId::Shard(file.0.shard), query).await? else {
+        let query = ask::File { org: org.to_owned(), file, chunk: 0 };
+        let Some(part) = self.query(GroupId::Shard(file.0.shard), query).await? else {
             return Ok(fact);
         };
         if !part.bytes.is_empty() {

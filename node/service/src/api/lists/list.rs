@@ -5,6 +5,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_proto::Page;
+use quorate_proto::ask::Ask;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Command, GroupId, PageSize, Query, Refusal};
 use quorate_raft::groups::{GroupState, Witness};
@@ -86,50 +88,44 @@ impl<K: Copy + Ord> Position<K> {
 }
 
 /// The rows of a page, and the position after it unless it is the last page.
-pub(crate) type ListPage<R> = (Vec<(<R as ListRow>::Key, R)>, Option<Position<<R as ListRow>::Key>>);
+pub(crate) type ListPage<K, R> = (Vec<(K, R)>, Option<Position<K>>);
 
 impl Api {
     /// The rows after `from`. `query` asks a shard for the rows after a key. A later page shows the rows of shards that do
     /// not answer in time.
-    pub(crate) async fn list<R: ListRow>(
+    pub(crate) async fn list<K: Copy + Ord, R: ListRow, Q: Ask<Answer = Page<K, R>>>(
         &self,
-        query: impl Fn(Option<R::Key>) -> Query,
-        from: &Position<R::Key>,
+        query: impl Fn(Option<K>) -> Q,
+        from: &Position<K>,
         size: PageSize,
-    ) -> Result<ListPage<R>, Refusal> {
+    ) -> Result<ListPage<K, R>, Refusal> {
         self.list_within(LIST_LIMIT, query, from, size).await
     }
 
-    pub(crate) async fn list_within<R: ListRow>(
+    pub(crate) async fn list_within<K: Copy + Ord, R: ListRow, Q: Ask<Answer = Page<K, R>>>(
         &self,
         limit: Duration,
-        query: impl Fn(Option<R::Key>) -> Query,
-        from: &Position<R::Key>,
+        query: impl Fn(Option<K>) -> Q,
+        from: &Position<K>,
         size: PageSize,
-    ) -> Result<ListPage<R>, Refusal> {
+    ) -> Result<ListPage<K, R>, Refusal> {
         let (mut pages, mut missing) = (Vec::new(), BTreeSet::new());
         let (mut asked, mut shards) = (0, self.groups.shards().total);
         // Shards may have been added a moment ago. Each old shard knows their number before a run starts in them, and answers with it. If
         // there are more than this node knows, they are asked next.
         while asked < shards {
-            let mut by_position = from.group_by_position(asked..shards);
+            let by_position = from.group_by_position(asked..shards);
             asked = shards;
-            // Shards of earlier releases do not answer with the number.
-            if let Some(mut groups) = by_position.last_entry().filter(|_| !self.has_witnesses()) {
-                groups.get_mut().insert(GroupId::Catalog);
-            }
             let responses = by_position
                 .into_iter()
-                .map(async |(after, groups)| self.query_groups(groups, &query(after), limit).await);
+                .map(async |(after, groups)| self.query_groups(groups, query(after), limit).await);
             for response in join_all(responses).await {
                 pages.extend(response.answers);
                 missing.extend(response.unanswered.into_keys());
                 shards = shards.max(response.shards.unwrap_or(0));
             }
         }
-        // If the catalog does not answer, the list shows the shards that this node knows.
-        missing.remove(&GroupId::Catalog);
-        let page = merge::<R>(pages, size);
+        let page = merge(pages, size);
         if page.rows.is_empty() && page.more.is_none() && !missing.is_empty() {
             return Err(retry("some shards do not answer"));
         }

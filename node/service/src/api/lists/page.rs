@@ -13,42 +13,29 @@ pub(crate) fn page_of(items: usize) -> PageSize {
 }
 
 /// A row of a list over several shards.
-pub(crate) trait ListRow: Sized {
-    type Key: Copy + Ord;
-
-    fn page(answer: QueryAnswer) -> Option<Page<Self::Key, Self>>;
-
+pub(crate) trait ListRow {
     fn bytes(&self) -> u64;
 }
 
 impl ListRow for WorkListItem {
-    type Key = WorkKey;
-
-    fn page(answer: QueryAnswer) -> Option<Page<WorkKey, Self>> {
-        if let QueryAnswer::Work(page) = answer { Some(page) } else { None }
-    }
-
     fn bytes(&self) -> u64 {
         self.bytes
     }
 }
 
 impl ListRow for RunListItem {
-    type Key = RunsKey;
-
-    fn page(answer: QueryAnswer) -> Option<Page<RunsKey, Self>> {
-        if let QueryAnswer::Runs(page) = answer { Some(page) } else { None }
-    }
-
     fn bytes(&self) -> u64 {
         self.input_bytes
     }
 }
 
 /// Merges the pages of several shards, which may start at different positions.
-pub(crate) fn merge<R: ListRow>(pages: Vec<QueryAnswer>, size: PageSize) -> Page<R::Key, R> {
-    let (mut rows, mut end) = (Vec::new(), None::<R::Key>);
-    for page in pages.into_iter().filter_map(R::page) {
+pub(crate) fn merge<K: Copy + Ord, R: ListRow>(
+    pages: impl IntoIterator<Item = Page<K, R>>,
+    size: PageSize,
+) -> Page<K, R> {
+    let (mut rows, mut end) = (Vec::new(), None::<K>);
+    for page in pages {
         rows.extend(page.rows);
         end = end.into_iter().chain(page.more).min();
     }
@@ -75,7 +62,7 @@ pub(crate) fn merge<R: ListRow>(pages: Vec<QueryAnswer>, size: PageSize) -> Page
 mod tests {
     use agentprocess::json::Value;
     use agentprocess::time::Timestamp;
-    use quorate_proto::{RunId, ShardedId};
+    use quorate_proto::{RunId, ShardedId, WorkKey};
 
     use super::*;
 
@@ -83,8 +70,8 @@ mod tests {
         let run = RunId(ShardedId { shard: 0, random: [0; 10] });
         let key = |since: i64| WorkKey { since: Timestamp(since), run, position: 0 };
         let rows = |keys: &[i64]| keys.iter().map(|n| (key(*n), WorkListItem { item: Value::Null, bytes })).collect();
-        let pages = pages.iter().map(|(keys, more)| QueryAnswer::Work(Page { rows: rows(keys), more: more.map(key) }));
-        let page = merge::<WorkListItem>(pages.collect(), PageSize { items, bytes: PAGE_BYTES_MAX });
+        let pages = pages.iter().map(|(keys, more)| Page { rows: rows(keys), more: more.map(key) });
+        let page = merge(pages, PageSize { items, bytes: PAGE_BYTES_MAX });
         (page.rows.iter().map(|(key, _)| key.since.0).collect(), page.more.map(|key| key.since.0))
     }
 

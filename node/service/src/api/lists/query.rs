@@ -8,6 +8,7 @@ use agentprocess::time::Timestamp;
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
+use quorate_proto::ask::{self, Ask, Typed};
 use quorate_proto::counters::CounterQuery;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{CallerKind, Command, GroupId, Page, PageSize, Query, QueryAnswer, Refusal, RunId, codec};
@@ -20,11 +21,10 @@ use quorate_statemachine::shard::homes::homes_row;
 use quorate_statemachine::shard::read::is_timer_due;
 use serde::{Deserialize, Serialize};
 
-use super::page::{PAGE_BYTES_MAX, merge};
+use super::page::{merge, page_of};
 use crate::api::calls::call::{PeerRequest, PeerResponse};
 use crate::api::envelope::{retry, storage_error};
 use crate::api::people::inbox;
-use crate::api::runs::call_list::CallItem;
 use crate::api::work::backlogs;
 use crate::api::{Api, acquire_permit};
 
@@ -45,14 +45,21 @@ pub(crate) struct GroupsQuery {
 }
 
 /// The response to a query, from one node or gathered from several.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct QueryResponse {
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct QueryResponse<A = QueryAnswer> {
     /// One answer for each group, or one merged page from each node if the query is a list.
-    pub(crate) answers: Vec<QueryAnswer>,
+    pub(crate) answers: Vec<A>,
     /// Groups without an answer, with the leader if another node leads the group and is known.
     pub(crate) unanswered: BTreeMap<GroupId, Option<u64>>,
     /// The highest number of shards that one of the groups knows.
     pub(crate) shards: Option<u16>,
+}
+
+impl<A> QueryResponse<A> {
+    /// The response before any of these groups has answered.
+    pub(crate) fn none_of(groups: impl IntoIterator<Item = GroupId>) -> Self {
+        Self { answers: Vec::new(), unanswered: groups.into_iter().map(|group| (group, None)).collect(), shards: None }
+    }
 }
 
 /// One node's part of a query.
@@ -64,8 +71,8 @@ struct NodeAnswer {
 }
 
 impl Api {
-    pub(crate) async fn query(&self, group: GroupId, query: Query) -> Result<QueryAnswer, Refusal> {
-        let gathered = self.query_groups([group].into(), &query, QUERY_LIMIT).await;
+    pub(crate) async fn query<Q: Ask>(&self, group: GroupId, query: Q) -> Result<Q::Answer, Refusal> {
+        let gathered = self.query_groups([group].into(), query, QUERY_LIMIT).await;
         gathered.answers.into_iter().next().ok_or_else(|| retry("no node leads the shard"))
     }
 
@@ -73,23 +80,35 @@ impl Api {
     pub async fn agreed_time(&self) -> Result<Timestamp, Refusal> {
         let mut latest = self.read(GroupId::Catalog, |state| catalog::clock(state)).await?;
         for group in self.groups.shards().groups() {
-            if let QueryAnswer::Clock(at) = self.query(group, Query::Clock).await? {
-                latest = latest.max(at);
-            }
+            latest = latest.max(self.query(group, ask::Clock {}).await?);
         }
         Ok(latest)
     }
 
     /// Queries several groups. The result lists those that did not answer in time.
-    pub(crate) fn query_groups<'a>(
+    pub(crate) async fn query_groups<Q: Ask>(
+        &self,
+        groups: BTreeSet<GroupId>,
+        query: Q,
+        limit: Duration,
+    ) -> QueryResponse<Q::Answer> {
+        let Typed { query, read } = query.typed();
+        let QueryResponse { answers, unanswered, shards } = self.gather_answers(groups.clone(), &query, limit).await;
+        match answers.into_iter().map(read).collect() {
+            Some(answers) => QueryResponse { answers, unanswered, shards },
+            // An answer of another type is none, and it does not name its group.
+            None => QueryResponse::none_of(groups),
+        }
+    }
+
+    fn gather_answers<'a>(
         &'a self,
         groups: BTreeSet<GroupId>,
         query: &'a Query,
         limit: Duration,
     ) -> BoxFuture<'a, QueryResponse> {
         Box::pin(async move {
-            let unanswered = groups.into_iter().map(|group| (group, None)).collect();
-            let mut gathered = QueryResponse { unanswered, ..QueryResponse::default() };
+            let mut gathered = QueryResponse::none_of(groups);
             // After a timeout, `gathered` contains the answers so far.
             let _ = tokio::time::timeout(limit, self.query_until_answered(&mut gathered, query)).await;
             gathered
@@ -110,9 +129,7 @@ impl Api {
             let mut requests: FuturesUnordered<_> = by_leader.into_iter().map(ask).collect();
             if !led_here.is_empty() {
                 let mut witness = Witness::default();
-                if self.has_witnesses()
-                    && let Ok(Some(Ok(first))) = tokio::time::timeout(WITNESS_WAIT, requests.next()).await
-                {
+                if let Ok(Some(Ok(first))) = tokio::time::timeout(WITNESS_WAIT, requests.next()).await {
                     witness = self.gather(gathered, first);
                 }
                 requests.push(self.query_here(led_here, query, witness).map(Ok).boxed());
@@ -147,28 +164,13 @@ impl Api {
 
     async fn query_node(&self, node: u64, asked: Vec<GroupId>, query: &Query) -> Result<NodeAnswer, Unavailable> {
         let query = Box::new(GroupsQuery { groups: asked.clone(), query: query.clone() });
-        let request = if self.has_witnesses() {
-            PeerRequest::WitnessedQuery(query, self.groups.witness(node))
-        } else {
-            PeerRequest::Query(query)
+        let request = PeerRequest::WitnessedQuery(query, self.groups.witness(node));
+        let PeerResponse::WitnessedQuery(response, witness) =
+            self.ask_peer(node, asked[0], codec::encode(&request)).await?
+        else {
+            return Err(Unavailable(format!("node {node} does not answer queries")));
         };
-        match self.ask_peer(node, asked[0], codec::encode(&request)).await? {
-            PeerResponse::Query(response) => Ok(NodeAnswer { asked, response: *response, witness: Witness::default() }),
-            PeerResponse::WitnessedQuery(response, witness) => Ok(NodeAnswer { asked, response: *response, witness }),
-            PeerResponse::Call(_) | PeerResponse::Changes(_) | PeerResponse::Offer(_) | PeerResponse::FreeSteps(_) => {
-                Err(Unavailable(format!("node {node} does not answer queries")))
-            }
-        }
-    }
-
-    /// Answers a node below feature level 7. It takes the first number of shards that it gets, so that must be the catalog's.
-    pub(crate) async fn answer_earlier_query(&self, query: GroupsQuery) -> QueryResponse {
-        let has_asked_catalog = query.groups.contains(&GroupId::Catalog);
-        let mut response = self.answer_query(query, &Witness::default()).await;
-        if !has_asked_catalog || response.unanswered.contains_key(&GroupId::Catalog) {
-            response.shards = None;
-        }
-        response
+        Ok(NodeAnswer { asked, response: *response, witness })
     }
 
     pub(crate) async fn answer_query(
@@ -178,7 +180,7 @@ impl Api {
     ) -> QueryResponse {
         let query = Arc::new(query);
         // A group without a majority must not delay the others of a list.
-        let limit = if is_list(&query) { GROUP_LIST_LIMIT } else { QUERY_LIMIT };
+        let limit = if query.cost().is_list { GROUP_LIST_LIMIT } else { QUERY_LIMIT };
         let answers = join_all(groups.into_iter().map(async |group| match self.groups.leader(group) {
             Leader::Here => {
                 let answer = tokio::time::timeout(limit, self.answer_for_group(group, &query, witness)).await;
@@ -187,11 +189,11 @@ impl Api {
             Leader::Node(node) => (group, Err(Some(node))),
             Leader::Unknown => (group, Err(None)),
         }));
-        let (answers, mut response) = (answers.await, QueryResponse::default());
+        let (answers, mut response) = (answers.await, QueryResponse::none_of([]));
         for (group, answer) in answers {
             match answer {
                 Ok(GroupAnswer { answer, shards }) => {
-                    response.answers.extend(answer);
+                    response.answers.push(answer);
                     response.shards = response.shards.max(shards);
                 }
                 Err(leader) => drop(response.unanswered.insert(group, leader)),
@@ -207,24 +209,14 @@ impl Api {
         query: &Arc<Query>,
         witness: &Witness,
     ) -> Result<GroupAnswer, Refusal> {
-        if group == GroupId::Catalog {
-            let shards = self.read(group, |state| catalog::shards(state)).await?;
-            return Ok(GroupAnswer { answer: None, shards: shards.or(Some(self.groups.shards().total)) });
-        }
         let mut has_due_timers = false;
-        let is_recount = matches!(&**query, Query::Counters(query) if matches!(**query, CounterQuery::Recount(_)));
+        let is_recount = matches!(&**query, Query::Counters { query } if matches!(**query, CounterQuery::Recount(_)));
         if is_recount || matches!(without_reader(query), Query::Calls { .. }) {
             self.check_call_index(group).await?;
         }
         let state = if backlogs::is_first_look(query) {
             self.groups.state_with_own_writes(group).await?
-        } else if is_list(query) {
-            if matches!(
-                without_reader(query),
-                Query::Search { .. } | Query::SearchVersion { .. } | Query::SearchRefused { .. }
-            ) {
-                self.start_reindex(group).await?;
-            }
+        } else if query.cost().is_list {
             let state;
             (state, has_due_timers) = self.state_for_list(group, witness).await?;
             state
@@ -238,12 +230,12 @@ impl Api {
         if lacks_reader(&state, query).map_err(|e| storage_error(&e))? {
             return Err(retry("the query names no reader"));
         }
-        let _permit = if is_heavy(query) { Some(acquire_permit(&self.heavy_reads).await?) } else { None };
+        let _permit = if query.cost().is_heavy { Some(acquire_permit(&self.heavy_reads).await?) } else { None };
         let (definitions, shared_query) = (Arc::clone(&self.definitions), Arc::clone(query));
         let answer = if has_due_timers { due_timers::answer } else { answer };
         let read = move || answer(&state, &definitions, state.at, &shared_query);
-        let answer = if is_heavy(query) { run_blocking(read).await? } else { read() };
-        Ok(GroupAnswer { answer: Some(answer.map_err(|e| storage_error(&e))?), shards })
+        let answer = if query.cost().is_heavy { run_blocking(read).await? } else { read() };
+        Ok(GroupAnswer { answer: answer.map_err(|e| storage_error(&e))?, shards })
     }
 
     /// The state of a shard after its due timers have fired, or only those of `run`. A view must not show, for example,
@@ -261,8 +253,7 @@ impl Api {
 }
 
 struct GroupAnswer {
-    /// The catalog has no answer besides the number of shards.
-    answer: Option<QueryAnswer>,
+    answer: QueryAnswer,
     shards: Option<u16>,
 }
 
@@ -270,143 +261,27 @@ fn without_reader(query: &Query) -> &Query {
     if let Query::ForReader { query, .. } = query { query } else { query }
 }
 
-fn is_list(query: &Query) -> bool {
-    matches!(
-        without_reader(query),
-        Query::Work { .. }
-            | Query::OldestStep { .. }
-            | Query::Runs { .. }
-            | Query::Inbox(_)
-            | Query::Search { .. }
-            | Query::SearchVersion { .. }
-            | Query::SearchRefused { .. }
-            | Query::Stuck { .. }
-            | Query::Calls { .. }
-            | Query::Figures(_)
-            | Query::ProcessFigures { .. }
-            | Query::ProcessFigureRuns { .. }
-            | Query::FigureRuns { .. }
-    )
-}
-
-/// Whether a query takes much time or memory.
-fn is_heavy(query: &Query) -> bool {
-    match query {
-        // Each work item contains a hash over all data of its run.
-        Query::Work { caller, .. } => caller.kind == CallerKind::Human,
-        Query::Inbox(query) => inbox::is_long(query),
-        Query::ForReader { query, .. } => is_heavy(query),
-        Query::Counters(query) => {
-            matches!(**query, CounterQuery::Recount(_) | CounterQuery::Probes { .. } | CounterQuery::Used(_))
-        }
-        Query::Inputs { .. }
-        | Query::Files { .. }
-        | Query::File { .. }
-        | Query::Journal { .. }
-        | Query::Audit { .. }
-        | Query::Search { .. }
-        | Query::SearchVersion { .. }
-        | Query::Stuck { .. }
-        | Query::RestoredRuns { .. }
-        | Query::LastChanges { .. }
-        | Query::AuditBefore { .. }
-        | Query::ClosedItem { .. }
-        | Query::Figures(_)
-        | Query::ProcessFigures { .. }
-        | Query::Reports { .. }
-        | Query::Cases { .. }
-        | Query::FailedChecks { .. }
-        | Query::StepCases { .. }
-        | Query::ToolCalls { .. }
-        | Query::Actions { .. }
-        | Query::FileRights { .. }
-        | Query::RunAccess { .. }
-        | Query::RunCount { .. }
-        | Query::SearchRefused { .. }
-        | Query::CountRefused { .. }
-        | Query::ProcessFigureRuns { .. }
-        | Query::FigureRuns { .. }
-        | Query::Calls { .. }
-        | Query::ExpiredRuns { .. } => true,
-        Query::Runs { .. }
-        | Query::Run { .. }
-        | Query::GroupsWithWork { .. }
-        | Query::RequestUsed { .. }
-        | Query::RequestUsedOrMoved { .. }
-        | Query::KeyHolder { .. }
-        | Query::RequestRecorded { .. }
-        | Query::Webhooks { .. }
-        | Query::DeliveryCounts { .. }
-        | Query::Questions(_)
-        | Query::OldestStep { .. }
-        | Query::RoleMap { .. }
-        | Query::Clock
-        | Query::Starters { .. }
-        | Query::Usage { .. }
-        | Query::FilesInUse { .. }
-        | Query::FileInfo { .. } => false,
-    }
-}
-
 /// Merges the pages of a list, so that a node with many groups sends only one page.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the node that asks merges again, so other answers can stay apart")]
 fn merge_pages(answers: Vec<QueryAnswer>, query: &Query) -> Vec<QueryAnswer> {
-    match query {
-        Query::Work { size, .. } => vec![QueryAnswer::Work(merge(answers, *size))],
+    let work = |answer| if let QueryAnswer::Work(page) = answer { Some(page) } else { None };
+    let runs = |answer| if let QueryAnswer::Runs(page) = answer { Some(page) } else { None };
+    let calls = |answer| if let QueryAnswer::Calls(page) = answer { Some(page) } else { None };
+    let inboxes = |answer| if let QueryAnswer::Inbox(inbox) = answer { Some(inbox) } else { None };
+    let answers = answers.into_iter();
+    let merged = match without_reader(query) {
+        Query::Work { size, .. } => QueryAnswer::Work(merge(answers.filter_map(work), *size)),
         Query::Stuck { limit, .. } | Query::RestoredRuns { limit, .. } => {
-            vec![QueryAnswer::Work(merge(answers, PageSize { items: *limit, bytes: PAGE_BYTES_MAX }))]
+            QueryAnswer::Work(merge(answers.filter_map(work), page_of(*limit)))
         }
         Query::Runs { limit, .. }
         | Query::Search { limit, .. }
         | Query::SearchVersion { limit, .. }
         | Query::SearchRefused { limit, .. }
-        | Query::ProcessFigureRuns { limit, .. }
-        | Query::FigureRuns { limit, .. } => {
-            vec![QueryAnswer::Runs(merge(answers, PageSize { items: *limit, bytes: PAGE_BYTES_MAX }))]
-        }
-        Query::Calls { limit, .. } => {
-            let Page { rows, more } = merge(answers, PageSize { items: *limit, bytes: PAGE_BYTES_MAX });
-            let rows = rows.into_iter().map(|(key, CallItem(row))| (key, row)).collect();
-            vec![QueryAnswer::Calls(Page { rows, more })]
-        }
-        Query::ForReader { query, .. } => merge_pages(answers, query),
-        Query::Inbox(query) => vec![QueryAnswer::Inbox(inbox::merge(answers, query.limit))],
-        Query::Inputs { .. }
-        | Query::Files { .. }
-        | Query::File { .. }
-        | Query::RequestUsed { .. }
-        | Query::RequestUsedOrMoved { .. }
-        | Query::KeyHolder { .. }
-        | Query::Counters(_)
-        | Query::RequestRecorded { .. }
-        | Query::Webhooks { .. }
-        | Query::DeliveryCounts { .. }
-        | Query::Questions(_)
-        | Query::OldestStep { .. }
-        | Query::RoleMap { .. }
-        | Query::Clock
-        | Query::Starters { .. }
-        | Query::Usage { .. }
-        | Query::Journal { .. }
-        | Query::Audit { .. }
-        | Query::Run { .. }
-        | Query::GroupsWithWork { .. }
-        | Query::LastChanges { .. }
-        | Query::AuditBefore { .. }
-        | Query::FilesInUse { .. }
-        | Query::ClosedItem { .. }
-        | Query::FileInfo { .. }
-        | Query::Figures(_)
-        | Query::ProcessFigures { .. }
-        | Query::Reports { .. }
-        | Query::Cases { .. }
-        | Query::FailedChecks { .. }
-        | Query::StepCases { .. }
-        | Query::ToolCalls { .. }
-        | Query::Actions { .. }
-        | Query::FileRights { .. }
-        | Query::RunAccess { .. }
-        | Query::RunCount { .. }
-        | Query::CountRefused { .. }
-        | Query::ExpiredRuns { .. } => answers,
-    }
+        | Query::ProcessFigureRuns { limit, .. } => QueryAnswer::Runs(merge(answers.filter_map(runs), page_of(*limit))),
+        Query::Calls { limit, .. } => QueryAnswer::Calls(merge(answers.filter_map(calls), page_of(*limit))),
+        Query::Inbox { query } => QueryAnswer::Inbox(inbox::merge(answers.filter_map(inboxes), query.limit)),
+        _ => return answers.collect(),
+    };
+    vec![merged]
 }

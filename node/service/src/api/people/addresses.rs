@@ -17,7 +17,7 @@ const PAGE_ITEMS: usize = 200;
 impl Api {
     /// Call it before the catalog learns the new address. Then the person's next token repeats it after a failure.
     pub(super) async fn keep_work(&self, caller: &Caller, old: &str, new: &str) -> Result<(), Refusal> {
-        if agentprocess::same_person(old, new) || self.groups.feature_level() < FeatureLevels::BINDINGS {
+        if agentprocess::same_person(old, new) {
             return Ok(());
         }
         // Somebody else may have the old address by now.

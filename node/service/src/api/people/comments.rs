@@ -5,6 +5,7 @@ use std::time::Duration;
 use agentprocess::json::Object;
 use quorate_model::admin::FoundRun;
 use quorate_model::view;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::{Caller, FeatureLevels, InputCheck, InputFile, Query, QueryAnswer, Refusal, RunId};
 use quorate_views::Lenient;
 
@@ -16,14 +17,9 @@ const TIME_LIMIT: Duration = Duration::from_secs(1);
 impl Api {
     /// The runs with an open question to the caller, or about a work item of theirs. Omits those of shards that do not answer soon.
     pub async fn runs_with_questions(&self, caller: &Caller) -> Vec<FoundRun> {
-        if self.groups.feature_level() < FeatureLevels::FOLLOW_UP {
-            return Vec::new();
-        }
-        let query = Query::Questions(Box::new(caller.clone()));
-        let answers = self.query_groups(self.groups.shards().groups().collect(), &query, TIME_LIMIT).await.answers;
-        let rows = answers
-            .into_iter()
-            .flat_map(|answer| if let QueryAnswer::Runs(page) = answer { page.rows } else { Vec::new() });
+        let query = ask::Questions { caller: Box::new(caller.clone()) };
+        let answers = self.query_groups(self.groups.shards().groups().collect(), query, TIME_LIMIT).await.answers;
+        let rows = answers.into_iter().flat_map(|page| page.rows);
         rows.filter_map(|(_, row)| view::read(&row.item).ok()).collect()
     }
 

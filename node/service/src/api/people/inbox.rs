@@ -1,21 +1,19 @@
 //! The inbox of a person, for the pages: their most urgent work items in all shards.
 
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::{Inbox, InboxItem, InboxQuery, Query, QueryAnswer, Refusal};
 
 use crate::api::Api;
 use crate::api::envelope::retry;
 use crate::api::lists::list::LIST_LIMIT;
 
-/// Maximum number of inbox items for a read that is cheap enough to run on every page.
-const SHORT_MAX: usize = 10;
-
 impl Api {
     /// Each node that leads shards gets one request. If some shards do not answer in time, the result is partial.
     pub async fn inbox(&self, query: InboxQuery) -> Result<Inbox, Refusal> {
         let limit = query.limit;
         let groups = self.groups.shards().groups().collect();
-        let query = Query::Inbox(query);
-        let gathered = self.unless_removed(self.query_groups(groups, &query, LIST_LIMIT)).await?;
+        let query = ask::Inbox { query };
+        let gathered = self.unless_removed(self.query_groups(groups, query, LIST_LIMIT)).await?;
         if gathered.answers.is_empty() {
             return Err(retry("the shards do not answer"));
         }
@@ -23,14 +21,9 @@ impl Api {
     }
 }
 
-pub(crate) fn is_long(query: &InboxQuery) -> bool {
-    query.limit > SHORT_MAX || !query.search.is_empty()
-}
-
-pub(crate) fn merge(answers: Vec<QueryAnswer>, limit: usize) -> Inbox {
+pub(crate) fn merge(inboxes: impl IntoIterator<Item = Inbox>, limit: usize) -> Inbox {
     let mut merged = Inbox::default();
-    for answer in answers {
-        let QueryAnswer::Inbox(inbox) = answer else { continue };
+    for inbox in inboxes {
         merged.items.extend(inbox.items);
         merged.open += inbox.open;
         merged.new += inbox.new;

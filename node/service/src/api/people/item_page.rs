@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::Object;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::{Caller, FileId, FileInfo, GroupId, Query, QueryAnswer, Refusal, WorkItemId};
 
 use crate::api::Api;
@@ -19,11 +20,8 @@ impl Api {
         if !self.shard_exists(item.run.0.shard).await? {
             return Ok(None);
         }
-        let query = self.for_reader(reader, Query::ClosedItem { org: reader.org.clone(), item });
-        let QueryAnswer::ClosedItem(closed) = self.query(group_of(item.run), query).await? else {
-            return Err(retry("unexpected answer of the shard"));
-        };
-        Ok(closed)
+        let query = for_reader(reader, ask::ClosedItem { org: reader.org.clone(), item });
+        self.query(group_of(item.run), query).await
     }
 
     /// The names and sizes of files. Omits those that the organization does not have.
@@ -37,10 +35,9 @@ impl Api {
             if !self.shard_exists(shard).await? {
                 continue;
             }
-            let query = Query::FileInfo { org: org.to_owned(), files };
-            if let QueryAnswer::FileInfo(found) = self.query(GroupId::Shard(shard), query).await? {
-                infos.extend(found.into_iter().map(|(file, info)| (file.to_string(), info)));
-            }
+            let query = ask::FileInfo { org: org.to_owned(), files };
+            let found = self.query(GroupId::Shard(shard), query).await?;
+            infos.extend(found.into_iter().map(|(file, info)| (file.to_string(), info)));
         }
         Ok(infos)
     }

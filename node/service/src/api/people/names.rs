@@ -82,7 +82,7 @@ impl Api {
             }
         }
         let new = NameRow { name, address: caller.person.clone().filter(|address| *address != caller.id) };
-        if new == NameRow::default() || self.groups.feature_level() < FeatureLevels::NAMES {
+        if new == NameRow::default() {
             return Ok(());
         }
         let known = self.read(GroupId::Catalog, |catalog| by_id(catalog, &caller.org, &caller.id)).await?;
@@ -98,9 +98,6 @@ impl Api {
     }
 
     async fn mark_auditor(&self, caller: &Caller) -> Result<(), Refusal> {
-        if self.groups.feature_level() < FeatureLevels::AUDITORS {
-            return Ok(());
-        }
         let is_auditor = rights::change(caller).is_err();
         let changed =
             self.read(GroupId::Catalog, |state| auditors::changed(state, &caller.org, &caller.id, is_auditor));
@@ -109,17 +106,6 @@ impl Api {
             self.groups.propose(GroupId::Catalog, Command::Catalog(command)).await??;
         }
         Ok(())
-    }
-
-    /// The identity ids of those who started these runs. Omits the runs of shards that do not answer soon.
-    pub async fn starters(&self, org: &str, runs: Vec<RunId>) -> BTreeMap<RunId, String> {
-        if self.groups.feature_level() < FeatureLevels::NAMES {
-            return BTreeMap::new();
-        }
-        let groups = runs.iter().copied().map(group_of).collect();
-        let query = Query::Starters { org: org.to_owned(), runs };
-        let answers = self.query_groups(groups, &query, NAMES_LIMIT).await.answers.into_iter();
-        answers.flat_map(|answer| if let QueryAnswer::Starters(found) = answer { found } else { Vec::new() }).collect()
     }
 
     /// The resource with the [`RunContext`] of a run.

@@ -6,6 +6,7 @@ use agentprocess::json::Object;
 use futures_util::future::try_join_all;
 use quorate_model::view::{self, Actions};
 use quorate_proto::actions::ActionsOf;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::{Caller, Code, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, WorkItemId};
 use quorate_statemachine::shard::refuse::run_not_found;
 
@@ -19,10 +20,6 @@ const BYTES_MAX: u64 = 8 << 20;
 impl Api {
     /// Returns the actions of a run or work item as JSON.
     pub async fn stored_actions(&self, reader: &Caller, of: ActionsOf) -> Result<Object, Refusal> {
-        // A node that has just joined learns the level late. It must not show an approval without its actions.
-        if !self.has_level(FeatureLevels::ACTIONS).await? {
-            return Ok(Object::new());
-        }
         if !self.shard_exists(of.run.0.shard).await? {
             return Err(run_not_found());
         }
@@ -30,18 +27,13 @@ impl Api {
         found.into_iter().next().map(|(_, actions)| actions).ok_or_else(run_not_found)
     }
 
-    /// The resource for commands. `id` is that of a run or of a work item. It does not exist below feature level 5.
+    /// The resource for commands. `id` is that of a run or of a work item.
     pub(crate) async fn read_actions(&self, reader: &Caller, id: &str) -> Option<Envelope> {
         let of = match id.parse::<WorkItemId>() {
             Ok(item) => ActionsOf { run: item.run, item: Some(item.number) },
             Err(_) => ActionsOf { run: id.parse().ok()?, item: None },
         };
-        let answer = match self.require_level(FeatureLevels::ACTIONS).await {
-            Ok(()) => self.stored_actions(reader, of).await,
-            Err(refusal) if refusal.code == Code::Retry => Err(refusal),
-            Err(_) => return None,
-        };
-        Some(match answer {
+        Some(match self.stored_actions(reader, of).await {
             Ok(actions) => envelope::ok(&actions.into()),
             Err(refusal) => envelope::refused(&refusal),
         })
@@ -58,9 +50,6 @@ impl Api {
         wanted: &[ActionsOf],
         bytes_max: u64,
     ) -> Result<BTreeMap<ActionsOf, Actions>, Refusal> {
-        if !self.has_level(FeatureLevels::ACTIONS).await? {
-            return Ok(wanted.iter().map(|of| (*of, Actions::default())).collect());
-        }
         let mut by_shard = BTreeMap::<GroupId, Vec<ActionsOf>>::new();
         for of in wanted {
             by_shard.entry(group_of(of.run)).or_default().push(*of);
@@ -76,10 +65,8 @@ impl Api {
         of: Vec<ActionsOf>,
         bytes_max: u64,
     ) -> Result<Vec<(ActionsOf, Object)>, Refusal> {
-        let query = self.for_reader(reader, Query::Actions { org: reader.org.clone(), of, bytes_max });
-        let QueryAnswer::Actions(mut found) = self.query(shard, query).await? else {
-            return Err(retry("unexpected answer of the shard"));
-        };
+        let query = for_reader(reader, ask::Actions { org: reader.org.clone(), of, bytes_max });
+        let mut found = self.query(shard, query).await?;
         Box::pin(self.add_limit_findings(reader, &mut found)).await?;
         Ok(found)
     }

@@ -1,6 +1,7 @@
 //! Finds the open run with a business key, and sends events to it (RUN-KEY, `docs/contributors/adr/request-ids.md`).
 
 use agentprocess::json::{Object, Value};
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::shard::{Action, Write};
 use quorate_proto::{Caller, FeatureLevels, GroupId, KeyHolder, Query, QueryAnswer, Refusal, Reply, RunId};
 use quorate_statemachine::shard::run_keys::{key_id, key_text, no_open_run};
@@ -35,7 +36,6 @@ impl Api {
     /// The open run with a key, if the caller may read it.
     pub async fn run_by_key(&self, caller: &Caller, process: &str, key: &str, test: bool) -> Result<RunId, Refusal> {
         let id = checked_id(process, key, test)?;
-        self.require_level(FeatureLevels::BINDINGS).await?;
         let run = self.locate_key(&caller.org, &id).await?.run.ok_or_else(no_open_run)?;
         if self.may_read(caller, run).await? { Ok(run) } else { Err(no_open_run()) }
     }
@@ -44,7 +44,6 @@ impl Api {
     pub async fn send_event_by_key(&self, caller: &Caller, event: EventByKey) -> Result<Value, Refusal> {
         let id = checked_id(&event.process, &event.key, event.test)?;
         let fingerprint = Sha256::new().chain_update(&id).chain_update(self.as_call(caller, &event)?.fingerprint());
-        self.require_level(FeatureLevels::BINDINGS).await?;
         let KeyPlace { shard, run } = self.locate_key(&caller.org, &id).await?;
         let write = Write {
             caller: caller.clone(),
@@ -96,11 +95,8 @@ impl Api {
     }
 
     async fn key_holder(&self, shard: u16, org: &str, id: &str) -> Result<KeyHolder, Refusal> {
-        let query = Query::KeyHolder { org: org.to_owned(), id: id.to_owned() };
-        let QueryAnswer::KeyHolder(holder) = self.query(GroupId::Shard(shard), query).await? else {
-            return Err(retry("unexpected answer of the shard"));
-        };
-        Ok(holder)
+        let query = ask::KeyHolder { org: org.to_owned(), id: id.to_owned() };
+        self.query(GroupId::Shard(shard), query).await
     }
 }
 

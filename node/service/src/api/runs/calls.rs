@@ -4,6 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_model::admin::{RunCalls, StuckStep, UnsettledQuery};
 use quorate_model::view;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::{Caller, FeatureLevels, Query, QueryAnswer, Refusal, RunId, StuckList, WorkListItem, codec};
 use quorate_statemachine::shard::refuse::run_not_found;
 
@@ -24,16 +25,11 @@ impl Api {
         run: RunId,
         only: Option<(String, u32)>,
     ) -> Result<RunCalls, Refusal> {
-        if !self.has_level(FeatureLevels::OUTCOMES).await? {
-            return Ok(RunCalls::default());
-        }
         if !self.shard_exists(run.0.shard).await? {
             return Err(run_not_found());
         }
-        let query = self.for_reader(reader, Query::ToolCalls { org: reader.org.clone(), run, only });
-        let QueryAnswer::ToolCalls(found) = self.query(group_of(run), query).await? else {
-            return Err(retry("unexpected answer of the shard"));
-        };
+        let query = for_reader(reader, ask::ToolCalls { org: reader.org.clone(), run, only });
+        let found = self.query(group_of(run), query).await?;
         RunCalls::read(&found.ok_or_else(run_not_found)?).map_err(unexpected)
     }
 
@@ -43,16 +39,13 @@ impl Api {
         reader: &Caller,
         UnsettledQuery { process, cursor, limit }: &UnsettledQuery,
     ) -> Result<(Vec<StuckStep>, Option<String>), Refusal> {
-        if !self.has_level(FeatureLevels::OUTCOMES).await? {
-            return Ok((Vec::new(), None));
-        }
         let limit = limit.unwrap_or(LIMIT_MAX).clamp(1, LIMIT_MAX);
         let query = |after| {
             let list = StuckList::UnsettledCalls { process: process.clone() };
-            self.for_reader(reader, Query::Stuck { org: reader.org.clone(), list, after, limit })
+            for_reader(reader, ask::Stuck { org: reader.org.clone(), list, after, limit })
         };
         let from = cursor.as_deref().map_or_else(|| Ok(Position::default()), read_position)?;
-        let (rows, next) = self.list::<WorkListItem>(query, &from, page_of(limit)).await?;
+        let (rows, next) = self.list(query, &from, page_of(limit)).await?;
         if rows.is_empty() && next.as_ref().is_some_and(Position::is_partial) {
             return Err(retry("some shards do not answer"));
         }

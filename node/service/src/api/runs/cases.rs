@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_model::admin::RunQuery;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::{Caller, Case, FeatureLevels, GroupId, Query, QueryAnswer, RunCount, RunId};
 
 use crate::api::Api;
@@ -15,59 +16,46 @@ const TIME_LIMIT: Duration = Duration::from_secs(1);
 impl Api {
     /// The name, requester and first numbers of each run. Omits deleted runs.
     pub async fn cases(&self, reader: &Caller, runs: BTreeSet<RunId>) -> BTreeMap<RunId, Case> {
-        if self.groups.feature_level() < FeatureLevels::CASES {
-            let starters = self.starters(&reader.org, runs.into_iter().collect()).await.into_iter();
-            return starters.map(|(run, started_by)| (run, Case { started_by, ..Case::default() })).collect();
-        }
-        let answers = self.about_runs(reader, runs, |org, runs| Query::Cases { org, runs }).await.into_iter();
-        answers.flat_map(|answer| if let QueryAnswer::Cases(found) = answer { found } else { Vec::new() }).collect()
+        self.about_runs(reader, runs, |org, runs| ask::Cases { org, runs }).await.into_iter().flatten().collect()
     }
 
     /// The runs with a present result that has not passed its advisory check.
     pub async fn failed_checks(&self, reader: &Caller, runs: BTreeSet<RunId>) -> BTreeSet<RunId> {
-        if self.groups.feature_level() < FeatureLevels::ACTIONS {
-            return BTreeSet::new();
-        }
-        let answers = self.about_runs(reader, runs, |org, runs| Query::FailedChecks { org, runs }).await.into_iter();
-        answers
-            .flat_map(|answer| if let QueryAnswer::FailedChecks(runs) = answer { runs } else { Vec::new() })
-            .collect()
+        self.about_runs(reader, runs, |org, runs| ask::FailedChecks { org, runs }).await.into_iter().flatten().collect()
     }
 
     /// Asks each shard about its own runs.
-    async fn about_runs(
+    async fn about_runs<Q: Ask>(
         &self,
         reader: &Caller,
         runs: BTreeSet<RunId>,
-        query: fn(String, Vec<RunId>) -> Query,
-    ) -> Vec<QueryAnswer> {
+        query: fn(String, Vec<RunId>) -> Q,
+    ) -> Vec<Q::Answer> {
         let mut by_shard: BTreeMap<GroupId, Vec<RunId>> = BTreeMap::new();
         for run in runs {
             by_shard.entry(group_of(run)).or_default().push(run);
         }
         let responses = join_all(by_shard.into_iter().map(async |(shard, runs)| {
-            let query = self.for_reader(reader, query(reader.org.clone(), runs));
-            self.query_groups([shard].into(), &query, TIME_LIMIT).await
+            let query = for_reader(reader, query(reader.org.clone(), runs));
+            self.query_groups([shard].into(), query, TIME_LIMIT).await
         }));
         responses.await.into_iter().flat_map(|response| response.answers).collect()
     }
 
     /// How many runs [`Self::search_runs`] finds on all its pages. `None` if that is not known.
     pub async fn count_found_runs(&self, reader: &Caller, given: &RunQuery) -> Option<RunCount> {
-        self.check_level(if given.refused_call { FeatureLevels::ACTIONS } else { FeatureLevels::CASES }).ok()?;
         let (search, version) = (given.search().ok()?, given.version_number().ok()?);
         let org = reader.org.clone();
         let query = if given.refused_call {
-            Query::CountRefused { org, search, version }
+            ask::CountRefused { org, search, version }.typed()
         } else {
-            Query::RunCount { org, search, version }
+            ask::RunCount { org, search, version }.typed()
         };
-        let query = self.for_reader(reader, query);
+        let query = for_reader(reader, query);
         let shards = self.groups.shards().groups().collect();
-        let response = self.query_groups(shards, &query, TIME_LIMIT).await;
+        let response = self.query_groups(shards, query, TIME_LIMIT).await;
         let mut total = RunCount::default();
-        for answer in &response.answers {
-            let QueryAnswer::RunCount(count) = answer else { return None };
+        for count in &response.answers {
             total.runs += count.runs;
             total.has_more |= count.has_more;
         }

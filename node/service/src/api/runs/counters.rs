@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::counters::{CounterAnswer, CounterCommand, CounterQuery};
 use quorate_proto::limits::{
     Clearance, CounterId, CounterPlace, Fate, Hold, LimitUse, Needs, Obstacle, Reserve, UseId, limit_name,
@@ -62,7 +63,7 @@ impl Api {
             self.note_effect();
         }
         let announcer = self.announcer.as_ref().filter(|announcer| announcer.stores.exist());
-        if !(is_action || (is_call && announcer.is_some())) || self.groups.feature_level() < FeatureLevels::LIMITS {
+        if !(is_action || (is_call && announcer.is_some())) {
             return Ok(entry);
         }
         let announcer = if self.standing()?.copy.is_none() { announcer } else { None };
@@ -84,12 +85,11 @@ impl Api {
         let trial =
             self.new_write(call, Action::RecordCalls { token: token.clone(), entry: Box::new(wrap(&clearance)) })?;
         clearance.needs = needs(&state, &self.definitions, &trial, state.at).map_err(|e| storage_error(&e))?;
-        let level = feature_level(&state).map_err(|e| storage_error(&e))?;
         drop(state);
 
         let Needs { reservations, announcements } = &clearance.needs;
         let deadline = Instant::now() + RESERVATION_TIME;
-        let reserved: Vec<_> = reservations.iter().map(|wanted| self.reserve(wanted, level, deadline)).collect();
+        let reserved: Vec<_> = reservations.iter().map(|wanted| self.reserve(wanted, deadline)).collect();
         let stored = async {
             let Some(announcer) = announcer else { return Ok(Vec::new()) };
             announcer.announce(announcements, self.clock.now()).await
@@ -101,15 +101,14 @@ impl Api {
             Err(reason) if !is_action => {
                 return Err(retry(&format!("the call's intent record cannot be written, since {}", reason.cause())));
             }
-            Err(reason) if level >= FeatureLevels::STORES => vec![Obstacle::Unreachable(reason.for_agents())],
-            Err(_) => vec![Obstacle::Unreachable("The store of the backup".to_owned())],
+            Err(reason) => vec![Obstacle::Unreachable(reason.for_agents())],
         };
         clearance.obstacles = in_counters.into_iter().flatten().chain(in_stores).collect();
         Ok(wrap(&clearance))
     }
 
-    /// Reserves an amount, or returns the obstacle. A reservation of unknown outcome ends with its claim. `level` is the run's shard's.
-    async fn reserve(&self, wanted: &Reserve, level: u32, deadline: Instant) -> Option<Obstacle> {
+    /// Reserves an amount, or returns the obstacle. A reservation of unknown outcome ends with its claim.
+    async fn reserve(&self, wanted: &Reserve, deadline: Instant) -> Option<Obstacle> {
         let name = limit_name(&wanted.id.counter.limit);
         let command = Command::Shard(ShardCommand::Counter(Box::new(CounterCommand::Reserve(wanted.clone()))));
         let until_answered = async {
@@ -124,14 +123,10 @@ impl Api {
         };
         match timeout(deadline.saturating_duration_since(Instant::now()), until_answered).await {
             Ok(Reply::Done) => None,
-            Ok(Reply::CounterFull(full)) if level >= FeatureLevels::MONEY => {
-                Some(Obstacle::FullCounter(wanted.id.counter.clone(), full))
-            }
-            Ok(Reply::CounterFull(full)) => Some(Obstacle::Full(name.to_owned(), full)),
-            Ok(_) | Err(_) if level >= FeatureLevels::STORES => {
+            Ok(Reply::CounterFull(full)) => Some(Obstacle::FullCounter(wanted.id.counter.clone(), full)),
+            Ok(_) | Err(_) => {
                 Some(Obstacle::Unreachable(format!("The shard that counts the limit {name} does not answer.")))
             }
-            Ok(_) | Err(_) => Some(Obstacle::Unreachable(format!("The shard that counts the limit {name}"))),
         }
     }
 
@@ -179,11 +174,7 @@ impl Api {
     }
 
     pub(crate) async fn ask_counters(&self, shard: u16, query: CounterQuery) -> Result<CounterAnswer, Refusal> {
-        let QueryAnswer::Counters(answer) = self.query(GroupId::Shard(shard), Query::Counters(Box::new(query))).await?
-        else {
-            return Err(retry(UNEXPECTED));
-        };
-        Ok(answer)
+        self.query(GroupId::Shard(shard), ask::Counters { query: Box::new(query) }).await
     }
 
     /// What each shard has counted, and whether all of them have answered.
@@ -195,10 +186,10 @@ impl Api {
     ) -> Result<(Vec<LimitUse>, bool), Refusal> {
         let query = CounterQuery::Usage { org: org.to_owned(), process: process.to_owned(), limits };
         let shards = self.all_shards().await?.into_iter().collect();
-        let gathered = self.query_groups(shards, &Query::Counters(Box::new(query)), QUERY_LIMIT / 4).await;
+        let gathered = self.query_groups(shards, ask::Counters { query: Box::new(query) }, QUERY_LIMIT / 4).await;
         let mut all = Vec::new();
         for answer in gathered.answers {
-            let QueryAnswer::Counters(CounterAnswer::Usage(of_shard)) = answer else { return Err(retry(UNEXPECTED)) };
+            let CounterAnswer::Usage(of_shard) = answer else { return Err(retry(UNEXPECTED)) };
             all.extend(of_shard);
         }
         Ok((all, gathered.unanswered.is_empty()))

@@ -2,6 +2,7 @@
 
 use agentprocess::time::{Span, Timestamp};
 use quorate_model::admin::FoundRun;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::retention::{ExpiredRuns, Rules};
 use quorate_proto::shard::ShardCommand;
@@ -15,43 +16,18 @@ use crate::api::envelope::{retry, typed};
 use crate::api::lists::query::QUERY_LIMIT;
 
 impl Api {
-    /// Refuses while the cluster has no commands about deletion.
-    pub fn check_deletion_level(&self) -> Result<(), Refusal> {
-        let (level, needed) = (self.groups.feature_level(), FeatureLevels::AGREED_RETENTION);
-        if level >= needed {
-            return Ok(());
-        }
-        let message = format!(
-            "The cluster uses feature level {level}, and deletes nothing before level {needed}. To see when that starts: quorate \
-             cluster status"
-        );
-        Err(Refusal::new(Code::Conflict, message))
-    }
-
-    pub(crate) async fn require_deletion_level(&self) -> Result<(), Refusal> {
-        self.has_level(FeatureLevels::AGREED_RETENTION).await?;
-        self.check_deletion_level()
-    }
-
     /// Counts the runs that the rules delete at `at`, for each shard and process. Fails unless all shards answer.
     pub async fn expired_runs(&self, rules: Rules, at: Timestamp) -> Result<Vec<ExpiredRuns>, Refusal> {
-        self.require_deletion_level().await?;
-        let query = Query::ExpiredRuns { rules, at };
-        let gathered = self.query_groups(self.groups.shards().groups().collect(), &query, QUERY_LIMIT).await;
+        let query = ask::ExpiredRuns { rules, at };
+        let gathered = self.query_groups(self.groups.shards().groups().collect(), query, QUERY_LIMIT).await;
         if !gathered.unanswered.is_empty() {
             return Err(retry("a shard has no leader"));
         }
-        let mut all = Vec::new();
-        for answer in gathered.answers {
-            let QueryAnswer::ExpiredRuns(expired) = answer else { return Err(retry("unexpected answer of the shard")) };
-            all.extend(expired);
-        }
-        Ok(all)
+        Ok(gathered.answers.concat())
     }
 
     /// Refuses a run that cannot be erased. Returns the name of its process.
     pub async fn check_erasure(&self, org: &str, run: RunId) -> Result<String, Refusal> {
-        self.require_deletion_level().await?;
         let found: FoundRun = typed(&self.find_run(&server_reader(org), run).await?)?;
         let (issue, message) = if found.legal_hold {
             (

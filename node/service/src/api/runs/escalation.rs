@@ -1,6 +1,7 @@
 //! Operators give an agent step to people (LEASE-REPEATED), and read the escalated steps.
 
 use agentprocess::json::Object;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
 use quorate_proto::{
@@ -24,14 +25,11 @@ impl Api {
     ) -> Result<bool, Refusal> {
         let list = StuckList::Cause(StuckCause::Escalated);
         let query = |after| {
-            self.for_reader(
-                reader,
-                Query::Stuck { org: reader.org.clone(), list: list.clone(), after, limit: PAGE_ITEMS },
-            )
+            for_reader(reader, ask::Stuck { org: reader.org.clone(), list: list.clone(), after, limit: PAGE_ITEMS })
         };
         let (mut from, size) = (Position::default(), PageSize { items: PAGE_ITEMS, bytes: PAGE_BYTES_MAX });
         loop {
-            let (rows, next) = self.list::<WorkListItem>(&query, &from, size).await?;
+            let (rows, next) = self.list(&query, &from, size).await?;
             // The counts would be wrong, and the order, too.
             if next.as_ref().is_some_and(Position::is_partial) {
                 return Err(retry("some shards do not answer"));
@@ -55,14 +53,6 @@ impl Api {
         step: String,
         note: String,
     ) -> Result<(), Refusal> {
-        let (level, needed) = (self.groups.feature_level(), FeatureLevels::FLEETS);
-        if !self.has_level(needed).await? {
-            let message = format!(
-                "The cluster uses feature level {level}, and operators can escalate steps from level {needed} on. To see when that \
-                 starts: quorate cluster status"
-            );
-            return Err(Refusal::new(Code::Conflict, message));
-        }
         let request = format!("{run}:escalation {}", hex(&id.request));
         self.write_change(caller, id, run, request, Action::EscalateByOperator { run, step, note }).await.map(drop)
     }

@@ -7,6 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_model::admin::{FigureRunsQuery, FiguresQuery, ProcessFigures};
 use quorate_model::figures::{Selection, VERSIONS_MAX, Versions, report};
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::figures::{FigureScope, ProcessCounts};
 use quorate_proto::{Caller, Code, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, codec};
 use quorate_raft::groups::GroupState;
@@ -26,34 +27,22 @@ const RUNS_PER_PAGE: usize = 50;
 /// The figures of a process, which are only for those who may read all its runs.
 impl Api {
     pub async fn figures(&self, reader: &Caller, name: &str, query: &FiguresQuery) -> Result<ProcessFigures, Refusal> {
-        let has_open_work = self.groups.feature_level() >= FeatureLevels::OPEN_WORK;
-        let (versions, scope) = self.figure_scope(reader, name, query, has_open_work).await?;
-        let shard_query = if has_open_work {
-            let oldest = versions.keys().next().copied().unwrap_or(scope.version);
-            self.for_reader(reader, Query::ProcessFigures { scope: scope.clone(), oldest })
-        } else {
-            self.for_reader(reader, Query::Figures(scope.clone()))
-        };
-        let gathered = self.query_groups(self.groups.shards().groups().collect(), &shard_query, FIGURES_LIMIT).await;
+        let (versions, scope) = self.figure_scope(reader, name, query).await?;
+        let oldest = versions.keys().next().copied().unwrap_or(scope.version);
+        let shard_query = for_reader(reader, ask::ProcessFigures { scope: scope.clone(), oldest });
+        let gathered = self.query_groups(self.groups.shards().groups().collect(), shard_query, FIGURES_LIMIT).await;
         if gathered.answers.is_empty() {
             return Err(retry("no shard answers"));
         }
         let mut counts = ProcessCounts::default();
-        for answer in gathered.answers {
-            if let QueryAnswer::ProcessFigures(of_shard) = answer {
-                counts.merge(of_shard);
-            } else if let QueryAnswer::Figures(of_shard) = answer {
-                counts.versions.entry(scope.version).or_default().merge(of_shard);
-            } else {
-                return Err(retry("unexpected answer of the shard"));
-            }
+        for of_shard in gathered.answers {
+            counts.merge(of_shard);
         }
         let missing = gathered.unanswered.into_keys().filter_map(|group| match group {
             GroupId::Shard(shard) => Some(shard),
             GroupId::Catalog => None,
         });
-        let open = has_open_work.then_some(&counts.open);
-        let figures = report(&versions, &scope, counts.versions, open, missing.collect());
+        let figures = report(&versions, &scope, counts.versions, &counts.open, missing.collect());
         let currency = self.prices(&reader.org).map(|prices| prices.currency);
         let mut figures = ProcessFigures {
             all_versions: query.all_versions,
@@ -72,25 +61,15 @@ impl Api {
         name: &str,
         query: &FigureRunsQuery,
     ) -> Result<(FoundRuns, Selection), Refusal> {
-        let has_open_work = self.groups.feature_level() >= FeatureLevels::OPEN_WORK;
-        let (versions, mut scope) = self.figure_scope(reader, name, &query.scope(), has_open_work).await?;
+        let (versions, mut scope) = self.figure_scope(reader, name, &query.scope()).await?;
         let selection = Selection::parse(&versions, &query.figure)?;
-        if selection.filter.is_overdue && !has_open_work {
-            return Err(self.figures_need_level("figures of overdue work", FeatureLevels::OPEN_WORK));
-        }
         if !selection.has_period() {
             (scope.since, scope.before) = (Timestamp(i64::MIN), Timestamp(i64::MAX));
         }
         let from = query.cursor.as_deref().map_or_else(|| Ok(Position::default()), read_position)?;
         let page = |after, limit| {
-            if has_open_work {
-                return self.for_reader(
-                    reader,
-                    Query::ProcessFigureRuns { scope: scope.clone(), filter: selection.filter.clone(), after, limit },
-                );
-            }
-            let counters = selection.filter.counters.get(&scope.version).cloned().unwrap_or_default();
-            self.for_reader(reader, Query::FigureRuns { scope: scope.clone(), counters, after, limit })
+            let (scope, filter) = (scope.clone(), selection.filter.clone());
+            for_reader(reader, ask::ProcessFigureRuns { scope, filter, after, limit })
         };
         let (rows, next) = self.read_runs(page, from, page_of(RUNS_PER_PAGE)).await?;
         let next = next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)));
@@ -99,21 +78,7 @@ impl Api {
 
     /// Returns the time zone of the days in the figures. `None` means UTC.
     pub fn time_zone(&self, org: &str) -> Option<String> {
-        self.organizations
-            .get()
-            .get(org)?
-            .time_zone
-            .clone()
-            .filter(|_| self.groups.feature_level() >= FeatureLevels::TRUST)
-    }
-
-    fn figures_need_level(&self, feature: &str, needed: u32) -> Refusal {
-        let level = self.groups.feature_level();
-        let message = format!(
-            "The cluster uses feature level {level}, and has {feature} from level {needed} on. To see when that starts: quorate \
-             cluster status"
-        );
-        Refusal::new(Code::Conflict, message)
+        self.organizations.get().get(org)?.time_zone.clone()
     }
 
     /// The scope names the newest of the versions.
@@ -122,18 +87,14 @@ impl Api {
         reader: &Caller,
         name: &str,
         query: &FiguresQuery,
-        allows_several: bool,
     ) -> Result<(Versions, FigureScope), Refusal> {
-        if self.groups.feature_level() < FeatureLevels::FIGURES {
-            return Err(self.figures_need_level("figures", FeatureLevels::FIGURES));
-        }
         if query.all_versions && query.version.is_some() {
             return Err(invalid(vec!["version: leave it out, or leave out allVersions".to_owned()]));
         }
         let now = self.clock.now();
         let days = self.time_zone(&reader.org).and_then(|_| Some(self.organizations.get().get(&reader.org)?.days(now)));
         let (since, before) = query.period(days.unwrap_or_default().day_of(now))?;
-        let limit = if query.all_versions && allows_several { VERSIONS_MAX } else { 1 };
+        let limit = if query.all_versions { VERSIONS_MAX } else { 1 };
         let read = |state: &GroupState| match query.version {
             Some(number) => catalog::version(state, &reader.org, name, number).map(Vec::from_iter),
             None => catalog::versions(state, &reader.org, name, None, limit),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use agentprocess::json::{self, Object, Value};
 use quorate_proto::actions::ActionsOf;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::codec::Named;
 use quorate_proto::counters::{CounterAnswer, CounterQuery};
 use quorate_proto::forecast::{LimitFinding, Probe};
@@ -31,9 +32,6 @@ impl Api {
         let limited: BTreeMap<_, _> =
             limited.filter_map(|(of, view)| Some((WorkItemId { run: of.run, number: of.item? }, view))).collect();
         let Some(shard) = limited.keys().next().map(|item| item.run.0.shard) else { return Ok(()) };
-        if !self.has_level(FeatureLevels::MONEY).await? {
-            return Ok(());
-        }
         let query = CounterQuery::Probes { reader: Box::new(reader.clone()), items: limited.keys().copied().collect() };
         let CounterAnswer::Probes(Named(probes)) = self.ask_counters(shard, query).await? else {
             return Err(retry(UNEXPECTED));
@@ -54,11 +52,11 @@ impl Api {
         if wanted.is_empty() {
             return counted;
         }
-        let query = Query::Counters(Box::new(CounterQuery::Used(wanted.into_iter().collect())));
-        let gathered = self.query_groups(self.groups.shards().groups().collect(), &query, WAIT_MAX).await;
+        let query = ask::Counters { query: Box::new(CounterQuery::Used(wanted.into_iter().collect())) };
+        let gathered = self.query_groups(self.groups.shards().groups().collect(), query, WAIT_MAX).await;
         counted.is_complete = gathered.unanswered.is_empty();
         for answer in gathered.answers {
-            if let QueryAnswer::Counters(CounterAnswer::Used(found)) = answer {
+            if let CounterAnswer::Used(found) = answer {
                 counted.counters.extend(found);
             }
         }

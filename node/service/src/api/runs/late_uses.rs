@@ -32,9 +32,6 @@ pub(crate) fn can_count_late(action: &Action) -> bool {
 impl Api {
     /// Counts a shard's late uses right after a write: a person who has corrected a payment expects the next run to be stopped.
     pub(crate) async fn count_own_late_uses(&self, shard: u16) {
-        if self.groups.feature_level() < FeatureLevels::QUESTIONS {
-            return;
-        }
         let count = async {
             let state = self.groups.state_with_own_writes(GroupId::Shard(shard)).await;
             let has_none = state.is_ok_and(|state| late::pending(&state).is_ok_and(|pending| pending.is_empty()));

@@ -120,11 +120,6 @@ impl Recount<'_> {
         if changed.is_empty() {
             return Ok(Vec::new());
         }
-        if !self.api.has_level(FeatureLevels::MONEY).await? {
-            let line =
-                |name| format!("limits.{name}: takes in no earlier calls, since the cluster is below feature level 6");
-            return Ok(changed.iter().map(line).collect());
-        }
         let preview = self.preview(after).await?;
         let at_least = if preview.is_complete { "" } else { "at least " };
         let mut lines = Vec::new();

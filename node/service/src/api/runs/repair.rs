@@ -26,7 +26,6 @@ impl Api {
         action: Action,
     ) -> Result<Reply, Refusal> {
         rights::change(caller)?;
-        self.require_level(FeatureLevels::REPAIRS).await?;
         let subject =
             if let Action::Reassign(reassign) = &action { reassign.item.to_string() } else { run.to_string() };
         self.write_change(caller, id, run, format!("{run}:repair {} {subject}", hex(&id.request)), action).await

@@ -3,6 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_model::admin::{RESTORED_RUNS_MAX, RestoredQuery, RestoredRun, RestoredRuns};
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::{Caller, Query, QueryAnswer, Refusal, RestoredFilter, RunId, WorkKey, WorkListItem, codec};
 
 use super::search::read_position;
@@ -18,13 +19,10 @@ impl Api {
         let limit = query.limit.unwrap_or(RESTORED_RUNS_MAX).clamp(1, RESTORED_RUNS_MAX);
         let filter = RestoredFilter { process: query.process.clone(), run: None };
         let ask = |after| {
-            self.for_reader(
-                reader,
-                Query::RestoredRuns { org: reader.org.clone(), filter: filter.clone(), after, limit },
-            )
+            for_reader(reader, ask::RestoredRuns { org: reader.org.clone(), filter: filter.clone(), after, limit })
         };
         let from = query.cursor.as_deref().map_or_else(|| Ok(Position::default()), read_position)?;
-        let (rows, next) = self.list::<WorkListItem>(ask, &from, page_of(limit)).await?;
+        let (rows, next) = self.list(ask, &from, page_of(limit)).await?;
         Ok(RestoredRuns { items: read(&rows)?, next: next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next))) })
     }
 
@@ -34,10 +32,8 @@ impl Api {
             return Ok(None);
         }
         let filter = RestoredFilter { process: None, run: Some(run) };
-        let query = Query::RestoredRuns { org: reader.org.clone(), filter, after: None, limit: 1 };
-        let QueryAnswer::Work(page) = self.query(group_of(run), self.for_reader(reader, query)).await? else {
-            return Err(retry("unexpected answer of the shard"));
-        };
+        let query = ask::RestoredRuns { org: reader.org.clone(), filter, after: None, limit: 1 };
+        let page = self.query(group_of(run), for_reader(reader, query)).await?;
         Ok(read(&page.rows)?.pop())
     }
 }

@@ -1,6 +1,7 @@
 //! Starts the runs of schedules, with the tool `start_run`.
 
 use agentprocess::json::{Object, Value};
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::schedules::ScheduleId;
 use quorate_proto::{Caller, Capacity, Grant, GroupId, Query, QueryAnswer, Refusal, RunId, RunState, Usage};
 use quorate_statemachine::shard::refuse::limit_reached;
@@ -37,16 +38,14 @@ impl Api {
         {
             return Err(limit_reached(org, reached));
         }
-        self.query(GroupId::Shard(shard), Query::Clock).await?;
+        self.query(GroupId::Shard(shard), ask::Clock {}).await?;
         Ok(())
     }
 
     /// A deleted run is not open.
     pub(crate) async fn is_run_open(&self, org: &str, run: RunId) -> Result<bool, Refusal> {
-        let query = self.for_reader(&server_reader(org), Query::Run { org: org.to_owned(), run });
-        let QueryAnswer::Runs(page) = self.query(group_of(run), query).await? else {
-            return Err(retry("unexpected answer of the shard"));
-        };
+        let query = for_reader(&server_reader(org), ask::Run { org: org.to_owned(), run });
+        let page = self.query(group_of(run), query).await?;
         let state = page.rows.first().and_then(|(_, row)| RunState::parse(row.item.get(ListedRun::STATE)?.as_str()?));
         Ok(matches!(state, Some(RunState::Active | RunState::Waiting)))
     }

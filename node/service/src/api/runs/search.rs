@@ -8,6 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::future::try_join_all;
 use quorate_model::admin::RunQuery;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{
     Caller, Command, FeatureLevels, GroupId, JournalPart, PageSize, Query, QueryAnswer, Refusal, RunId, StuckCause,
@@ -16,7 +17,7 @@ use quorate_proto::{
 use quorate_statemachine::rights;
 use quorate_statemachine::rights::reads_everything;
 use quorate_statemachine::shard::refuse::run_not_found;
-use quorate_statemachine::shard::reindex;
+use quorate_statemachine::replay::reindex;
 
 use super::hold::hide_hold;
 use crate::api::Api;
@@ -64,33 +65,17 @@ pub struct StuckSteps {
 
 /// The answers have only the runs that `reader` may read.
 impl Api {
-    /// A shard learns of a new feature level with its next entry. A quiet one gets it here, and then indexes its old runs.
-    pub(crate) async fn start_reindex(&self, group: GroupId) -> Result<(), Refusal> {
-        let state = self.groups.state_with_own_writes(group).await?;
-        let has_level = self.groups.feature_level() >= FeatureLevels::SEARCH_TERMS;
-        if has_level && reindex::needs_entry(&state).map_err(|e| storage_error(&e))? {
-            self.groups.propose(group, Command::Shard(ShardCommand::Tick { run: None })).await??;
-        }
-        Ok(())
-    }
-
     /// Finds runs of an organization, newest start first.
     pub async fn search_runs(&self, reader: &Caller, given: &RunQuery, limit: usize) -> Result<FoundRuns, Refusal> {
         let (search, version, cursor) = (given.search()?, given.version_number()?, given.cursor.as_deref());
-        if version.is_some() {
-            self.check_repair_level()?;
-        }
-        if given.refused_call {
-            self.require_level(FeatureLevels::ACTIONS).await?;
-        }
         let query = |after, limit| {
             let (org, search) = (reader.org.clone(), search.clone());
             let query = match version {
-                _ if given.refused_call => Query::SearchRefused { org, search, version, after, limit },
-                Some(version) => Query::SearchVersion { org, search, version, after, limit },
-                None => Query::Search { org, search, after, limit },
+                _ if given.refused_call => ask::SearchRefused { org, search, version, after, limit }.typed(),
+                Some(version) => ask::SearchVersion { org, search, version, after, limit }.typed(),
+                None => ask::Search { org, search, after, limit }.typed(),
             };
-            self.for_reader(reader, query)
+            for_reader(reader, query)
         };
         let from = cursor.map_or_else(|| Ok(Position::default()), read_position)?;
         let (rows, next) = self.read_runs(query, from, page_of(limit)).await?;
@@ -106,16 +91,15 @@ impl Api {
         cursor: Option<&str>,
         limit: usize,
     ) -> Result<FoundRuns, Refusal> {
-        self.check_repair_level()?;
         let query = |after| {
-            self.for_reader(
+            for_reader(
                 reader,
-                Query::Stuck { org: reader.org.clone(), list: StuckList::Assigned(filter.clone()), after, limit },
+                ask::Stuck { org: reader.org.clone(), list: StuckList::Assigned(filter.clone()), after, limit },
             )
         };
         let from = cursor.map_or_else(|| Ok(Position::default()), read_position)?;
         let size = PageSize { items: limit, bytes: PAGE_BYTES_MAX };
-        let (rows, next) = self.list::<WorkListItem>(query, &from, size).await?;
+        let (rows, next) = self.list(query, &from, size).await?;
         let next = next.map(|next| URL_SAFE_NO_PAD.encode(codec::encode(&next)));
         let items = rows.into_iter().filter_map(|(_, row)| row.item.as_object().cloned());
         Ok(FoundRuns { items: items.collect(), next })
@@ -126,10 +110,8 @@ impl Api {
         if !self.shard_exists(run.0.shard).await? {
             return Err(run_not_found());
         }
-        let query = self.for_reader(reader, Query::Run { org: reader.org.clone(), run });
-        let QueryAnswer::Runs(mut page) = self.query(group_of(run), query).await? else {
-            return Err(retry("unexpected answer of the shard"));
-        };
+        let query = for_reader(reader, ask::Run { org: reader.org.clone(), run });
+        let mut page = self.query(group_of(run), query).await?;
         page.rows.pop().map(|(_, row)| row.item).ok_or_else(run_not_found)
     }
 
@@ -148,10 +130,8 @@ impl Api {
         if !self.shard_exists(run.0.shard).await? {
             return Err(run_not_found());
         }
-        let query = self.for_reader(reader, Query::LastChanges { org: reader.org.clone(), run, before, limit });
-        let QueryAnswer::Journal(part) = self.query(group_of(run), query).await? else {
-            return Err(retry("unexpected answer of the shard"));
-        };
+        let query = for_reader(reader, ask::LastChanges { org: reader.org.clone(), run, before, limit });
+        let part = self.query(group_of(run), query).await?;
         let mut part = part.ok_or_else(run_not_found)?;
         if !reads_everything(reader) {
             part.changes.iter_mut().for_each(hide_hold);
@@ -167,44 +147,36 @@ impl Api {
     /// Steps that do not go on without help, by cause. Causes without steps are left out. An owner gets those of their processes.
     pub async fn stuck_steps(&self, reader: &Caller) -> Result<Vec<StuckSteps>, Refusal> {
         let ago = |ms| Timestamp(self.clock.now().0.saturating_sub(ms));
-        let (groups, is_new_level) =
-            (self.groups_without_members(&reader.org).await?, self.check_repair_level().is_ok());
-        let mut lists = Vec::new();
-        if self.check_level(FeatureLevels::OUTCOMES).is_ok() {
-            lists.push(("unsettled_call", StuckList::UnsettledCalls { process: None }));
-        }
-        lists.extend(is_new_level.then_some(("stop_requested", StuckList::Cause(StuckCause::StopRequested))));
+        let groups = self.groups_without_members(&reader.org).await?;
+        let mut lists = vec![
+            ("unsettled_call", StuckList::UnsettledCalls { process: None }),
+            ("stop_requested", StuckList::Cause(StuckCause::StopRequested)),
+        ];
         lists.extend(groups.into_iter().map(|group| ("no_members", StuckList::Group(group))));
-        if self.check_level(FeatureLevels::BINDINGS).is_ok() {
-            lists.push(("no_approver", StuckList::Cause(StuckCause::NoApprover)));
-        }
-        if self.check_level(FeatureLevels::CONTROLS).is_ok() {
-            lists.push(("blocked", StuckList::Cause(StuckCause::Blocked)));
-        }
-        lists.push(("overdue", StuckList::Cause(StuckCause::Overdue)));
-        lists.extend(is_new_level.then_some(("undecided", StuckList::Undecided { since: ago(UNDECIDED_MS) })));
         lists.extend([
+            ("no_approver", StuckList::Cause(StuckCause::NoApprover)),
+            ("blocked", StuckList::Cause(StuckCause::Blocked)),
+            ("overdue", StuckList::Cause(StuckCause::Overdue)),
+            ("undecided", StuckList::Undecided { since: ago(UNDECIDED_MS) }),
             ("escalated", StuckList::Cause(StuckCause::Escalated)),
             ("failing", StuckList::Cause(StuckCause::Failing)),
+            ("given_back", StuckList::Cause(StuckCause::GivenBack)),
+            ("unawaited_event", StuckList::Cause(StuckCause::UnawaitedEvent)),
+            ("unclaimed", StuckList::Unclaimed { since: ago(UNCLAIMED_MS) }),
         ]);
-        lists.extend(self.has_claims_profile().then_some(("given_back", StuckList::Cause(StuckCause::GivenBack))));
-        if self.check_level(FeatureLevels::BINDINGS).is_ok() {
-            lists.push(("unawaited_event", StuckList::Cause(StuckCause::UnawaitedEvent)));
-        }
-        lists.push(("unclaimed", StuckList::Unclaimed { since: ago(UNCLAIMED_MS) }));
         let found = try_join_all(lists.into_iter().map(async |(cause, list)| {
             let query = |after| {
-                self.for_reader(
+                for_reader(
                     reader,
-                    Query::Stuck { org: reader.org.clone(), list: list.clone(), after, limit: STUCK_PER_CAUSE_MAX },
+                    ask::Stuck { org: reader.org.clone(), list: list.clone(), after, limit: STUCK_PER_CAUSE_MAX },
                 )
             };
             let size = PageSize { items: STUCK_PER_CAUSE_MAX, bytes: PAGE_BYTES_MAX };
-            let (mut rows, mut next) = self.list::<WorkListItem>(&query, &Position::default(), size).await?;
+            let (mut rows, mut next) = self.list(&query, &Position::default(), size).await?;
             for _ in 1..OWNER_PAGES_MAX {
                 let needs_more = rows.len() < size.items && !rights::reads_everything(reader);
                 let Some(from) = next.take_if(|next| needs_more && !next.is_partial()) else { break };
-                let (more, after) = self.list::<WorkListItem>(&query, &from, page_of(size.items - rows.len())).await?;
+                let (more, after) = self.list(&query, &from, page_of(size.items - rows.len())).await?;
                 rows.extend(more);
                 next = after;
             }
@@ -218,11 +190,8 @@ impl Api {
     /// Groups that have work, but no known members.
     async fn groups_without_members(&self, org: &str) -> Result<BTreeSet<String>, Refusal> {
         let shards = self.groups.shards().groups().collect();
-        let response = self.query_groups(shards, &Query::GroupsWithWork { org: org.to_owned() }, QUERY_LIMIT).await;
-        let groups = response
-            .answers
-            .into_iter()
-            .filter_map(|answer| if let QueryAnswer::GroupsWithWork(groups) = answer { Some(groups) } else { None });
+        let response = self.query_groups(shards, ask::GroupsWithWork { org: org.to_owned() }, QUERY_LIMIT).await;
+        let groups = response.answers.into_iter();
         let groups: BTreeSet<_> = groups.flatten().filter(|group| !(self.has_members)(org, group)).collect();
         if groups.is_empty() {
             return Ok(groups);

@@ -30,12 +30,8 @@ pub struct Session {
 impl Api {
     /// The text for the browser's cookies. For a person in many groups, it has only their digest.
     pub async fn sign_session(&self, session: &Session) -> Result<String, Refusal> {
-        // A node of an older release would accept the cookie, and propose writes that newer replicas refuse.
-        if session.caller.has(Grant::Auditor) {
-            self.require_level(FeatureLevels::BINDINGS).await?;
-        }
         let mut bytes = compress(&codec::encode(session))?;
-        if bytes.len() > COMPRESSED_BYTES_MAX && self.groups.feature_level() >= FeatureLevels::DIRECTORY_GROUPS {
+        if bytes.len() > COMPRESSED_BYTES_MAX {
             match self.remember_person(&session.caller, None).await {
                 Ok(()) => {
                     let mut short = session.clone();

@@ -62,9 +62,6 @@ fn to_make(claim: &Value) -> Vec<u64> {
 }
 
 pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
-    if server.groups.feature_level() < FeatureLevels::ACTIONS {
-        return;
-    }
     let more = "require: { /amount: { at_most: 500 } }, reads_if: { /dry: { equals: true } }, receipt: true";
     let bindings = rule(&format!("{ABOVE_100}, {more}, show: {{ /amount: {{ title: Refund, currency: EUR }} }}"));
     let mut refund = Refund::start(server, PROCESS, &bindings, r#""inputs":{"order":"B"},"requestId":"actions""#);

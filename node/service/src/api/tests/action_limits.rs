@@ -129,9 +129,6 @@ fn counter_rows(server: &TestServer) -> usize {
 }
 
 pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
-    if server.groups.feature_level() < FeatureLevels::LIMITS {
-        return;
-    }
     let limits =
         "limits: { once: { once_for: /invoice }, daily: { sum: /amount, at_most: 60, per: 1d, when_full: wait } }";
     let mut payouts = Payouts::new(server, limits);

@@ -4,7 +4,7 @@ use quorate_proto::Caller;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Decide, Decision};
 use quorate_proto::tools::CallAnswer;
-use quorate_statemachine::shard::questions::released::notes::SKIP_CHOICE;
+use quorate_statemachine::replay::questions::notes::SKIP_CHOICE;
 
 use super::action_calls::{SEND, approved};
 use super::action_limits::{ONCE, assert_has};

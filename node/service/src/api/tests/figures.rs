@@ -220,17 +220,13 @@ fn a_deleted_run_stays_in_the_figures_as_it_ended() {
     assert_eq!(without_period(), before);
 }
 
-/// The same groups at a feature level, where shard 1 has no leader.
-pub(super) struct Degraded(pub(super) Arc<MemoryGroups>, pub(super) u32);
+/// The same groups, where shard 1 has no leader.
+struct Degraded(Arc<MemoryGroups>);
 
 #[async_trait]
 impl Groups for Degraded {
     fn shards(&self) -> Shards {
         self.0.shards()
-    }
-
-    fn feature_level(&self) -> u32 {
-        self.1
     }
 
     fn leader(&self, group: GroupId) -> Leader {
@@ -247,17 +243,12 @@ impl Groups for Degraded {
 }
 
 #[test]
-fn figures_name_a_missing_shard_and_wait_for_their_feature_level() {
+fn figures_name_a_missing_shard() {
     let server = server(2);
     let runs: Vec<_> = (0..8).map(|number| start(&server, number)).collect();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-    let read = |level| {
-        let groups = Arc::new(Degraded(Arc::clone(&server.groups), level));
-        let api = Api::new(groups, Settings::new(""), Arc::clone(&server.clock));
-        runtime.block_on(api.figures(&caller("olga"), "p", &FiguresQuery::default()))
-    };
-    assert_eq!(read(1).unwrap_err().code, Code::Conflict);
-    let partial = read(2).unwrap();
+    let api = Api::new(Arc::new(Degraded(Arc::clone(&server.groups))), Settings::new(""), Arc::clone(&server.clock));
+    let partial = runtime.block_on(api.figures(&caller("olga"), "p", &FiguresQuery::default())).unwrap();
     let in_first = runs.iter().filter(|run| run.parse::<RunId>().unwrap().0.shard == 0).count();
     assert_eq!((partial.complete, partial.missing_shards, partial.runs.started), (false, vec![1], in_first as u64));
 }

@@ -12,7 +12,7 @@ use quorate_proto::{Code, GroupId};
 use quorate_statemachine::shard::Definitions;
 use quorate_statemachine::shard::figures::{open_work, query};
 
-use super::figures::{CLAIMS, Degraded, count_all, review_and_decide, runs_of, server, start};
+use super::figures::{CLAIMS, count_all, review_and_decide, runs_of, server, start};
 use super::server::{TestServer, caller, wait};
 use crate::api::{Api, Settings};
 
@@ -161,20 +161,3 @@ fn a_cut_read_has_the_oldest_runs_and_says_so() {
     assert!(cut.complete, "asking again does not help");
 }
 
-#[test]
-fn feature_level_2_has_the_latest_version_without_ages() {
-    let server = server(1);
-    start(&server, 1);
-    server.publish(PARALLEL);
-    start(&server, 2);
-    let api = Api::new(Arc::new(Degraded(Arc::clone(&server.groups), 2)), Settings::new(""), Arc::clone(&server.clock));
-    let latest = wait(api.figures(&caller("olga"), "p", &all_versions())).unwrap();
-    assert!(latest.runs.started == 1 && latest.open_work.is_none() && limits(&latest)[0].contains("one version"));
-    let list = |figure: &str| {
-        let query = FigureRunsQuery { figure: figure.to_owned(), all_versions: true, ..FigureRunsQuery::default() };
-        wait(api.figure_runs(&caller("olga"), "p", &query))
-            .map(|(runs, _)| runs.items.len())
-            .map_err(|refusal| refusal.code)
-    };
-    assert_eq!([list("started"), list("overdue")], [Ok(1), Err(Code::Conflict)]);
-}

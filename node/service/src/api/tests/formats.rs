@@ -91,12 +91,17 @@ fn queries() -> Vec<(&'static str, Query)> {
         ("File", Query::File { org: org(), file: FILE, chunk: 1 }),
         ("RequestUsed", Query::RequestUsed { org: org(), request }),
         ("RoleMap", Query::RoleMap { org: org(), process: process(), version: 3 }),
-        ("Clock", Query::Clock),
+        ("Clock", Query::Clock {}),
         ("Usage", Query::Usage { org: org() }),
         ("Journal", Query::Journal { org: org(), run: RUN, revision: 3 }),
         ("Audit", Query::Audit { org: org(), after: ENTRY, limit: 9 }),
         ("FilesInUse", Query::FilesInUse { files: vec![FILE] }),
-        ("Inbox", Query::Inbox(InboxQuery { caller: caller("fin"), search: "north".to_owned(), seen: AT, limit: 9 })),
+        (
+            "Inbox",
+            Query::Inbox {
+                query: InboxQuery { caller: caller("fin"), search: "north".to_owned(), seen: AT, limit: 9 },
+            },
+        ),
         ("Search", Query::Search { org: org(), search: search.clone(), after: runs_after, limit: 9 }),
         ("Run", Query::Run { org: org(), run: RUN }),
         ("Stuck", Query::Stuck { org: org(), list: StuckList::Cause(StuckCause::Failing), after, limit: 9 }),
@@ -108,18 +113,7 @@ fn queries() -> Vec<(&'static str, Query)> {
         ("ClosedItem", Query::ClosedItem { org: org(), item: WorkItemId { run: RUN, number: 3 } }),
         ("FileInfo", Query::FileInfo { org: org(), files: vec![FILE] }),
         ("ExpiredRuns", Query::ExpiredRuns { rules: rules(), at: AT }),
-        ("Starters", Query::Starters { org: org(), runs: vec![RUN] }),
         ("RequestUsedOrMoved", Query::RequestUsedOrMoved { org: org(), request: "r1".to_owned() }),
-        ("Figures", Query::Figures(scope())),
-        (
-            "FigureRuns",
-            Query::FigureRuns {
-                scope: scope(),
-                counters: vec![(Counter::Started, Counter::Open)],
-                after: runs_after,
-                limit: 9,
-            },
-        ),
         (
             "SearchRefused",
             Query::SearchRefused { org: org(), search: search.clone(), version: Some(2), after: runs_after, limit: 9 },
@@ -137,10 +131,10 @@ fn queries() -> Vec<(&'static str, Query)> {
         ("StuckCalls", Query::Stuck { org: org(), list: StuckList::UnsettledCalls { process: None }, after, limit: 9 }),
         ("ToolCalls", Query::ToolCalls { org: org(), run: RUN, only: Some(("pay".to_owned(), 1)) }),
         ("Calls", Query::Calls { org: org(), filter: call_filter(), after: Some(CALL), limit: 9 }),
-        ("Counters", Query::Counters(Box::new(quorate_proto::counters::CounterQuery::Fates(Vec::new())))),
+        ("Counters", Query::Counters { query: Box::new(quorate_proto::counters::CounterQuery::Fates(Vec::new())) }),
         ("Reports", Query::Reports { org: org(), run: RUN }),
         ("KeyHolder", Query::KeyHolder { org: org(), id: "key".to_owned() }),
-        ("ForReader", Query::ForReader { reader: Box::new(caller("a1")), query: Box::new(Query::Clock) }),
+        ("ForReader", Query::ForReader { reader: Box::new(caller("a1")), query: Box::new(Query::Clock {}) }),
         ("FileRights", Query::FileRights { reader: caller("a1"), files: vec![FILE] }),
         ("RunAccess", Query::RunAccess { org: org(), run: RUN }),
         ("FailedChecks", Query::FailedChecks { org: org(), runs: vec![RUN] }),
@@ -211,8 +205,6 @@ fn answers() -> Vec<(&'static str, QueryAnswer)> {
         ("ClosedItem", QueryAnswer::ClosedItem(Some(object()))),
         ("FileInfo", QueryAnswer::FileInfo(vec![(FILE, info)])),
         ("ExpiredRuns", QueryAnswer::ExpiredRuns(vec![expired])),
-        ("Starters", QueryAnswer::Starters(vec![(RUN, "mira".to_owned())])),
-        ("Figures", QueryAnswer::Figures(counts())),
         ("Actions", QueryAnswer::Actions(vec![(ACTIONS_OF, object())])),
         ("ToolCalls", QueryAnswer::ToolCalls(Some(object()))),
         (
@@ -252,9 +244,10 @@ fn api_messages_of_each_feature_level_keep_their_form() {
         let call = Call { caller: caller("olga"), tool: tool.id, arguments, public_url, shard: Some(1) };
         messages.push(sample("call", tool.name, codec::encode(&PeerRequest::Call(Box::new(call)))));
     }
+    // The released samples have these parts behind variants that are unused now.
     for (name, query) in queries() {
         let query = GroupsQuery { groups: vec![GroupId::Catalog, GroupId::Shard(1)], query };
-        messages.push(sample("query", name, codec::encode(&PeerRequest::Query(Box::new(query)))));
+        messages.push(sample("query", name, codec::encode(&(PeerRequest::Unused1, query))));
     }
     let changes = ChangesQuery { shard: 1, after: Some(7) };
     messages.push(sample("changes", "query", codec::encode(&PeerRequest::Changes(changes))));
@@ -266,7 +259,7 @@ fn api_messages_of_each_feature_level_keep_their_form() {
     messages.push(sample("offer", "answer", codec::encode(&PeerResponse::Offer(Some(step)))));
     for question in [Question::Look, Question::Wait, Question::Offer(7)] {
         let list = WorkList { caller: caller("a1"), process: Some("p".to_owned()) };
-        let request = PeerRequest::FreeSteps(Box::new(FreeStepsRequest { list, shards: vec![1], question }));
+        let request = (PeerRequest::Unused4, FreeStepsRequest { list, shards: vec![1], question });
         messages.push(sample("free-steps", &format!("{question:?}"), codec::encode(&request)));
     }
     let offered = OfferedStep { key: step, item: WorkListItem { item: "item".into(), bytes: 6 }, is_repeated: false };
@@ -275,7 +268,7 @@ fn api_messages_of_each_feature_level_keep_their_form() {
     for (name, answer) in answers() {
         let unanswered = [(GroupId::Shard(2), Some(3))].into();
         let response = QueryResponse { answers: vec![answer], unanswered, shards: Some(3) };
-        messages.push(sample("answer", name, codec::encode(&PeerResponse::Query(Box::new(response)))));
+        messages.push(sample("answer", name, codec::encode(&(PeerResponse::Unused1, response))));
     }
     let envelope = |error_code| CallResponse::Done(Envelope { text: "{}".to_owned(), error_code });
     for (name, response) in [
@@ -287,14 +280,14 @@ fn api_messages_of_each_feature_level_keep_their_form() {
         messages.push(sample("response", name, codec::encode(&PeerResponse::Call(response))));
     }
     let witness = quorate_raft::groups::Witness { node: 2, terms: [(GroupId::Shard(1), 7)].into() };
-    let query = GroupsQuery { groups: vec![GroupId::Shard(1)], query: Query::Clock };
+    let query = GroupsQuery { groups: vec![GroupId::Shard(1)], query: Query::Clock {} };
     let request = PeerRequest::WitnessedQuery(Box::new(query), witness.clone());
     messages.push(sample("witnessed", "query", codec::encode(&request)));
     let list = WorkList { caller: caller("a1"), process: None };
     let request = FreeStepsRequest { list, shards: vec![1], question: Question::Offer(7) };
     let request = PeerRequest::WitnessedFreeSteps(Box::new(request), witness.clone());
     messages.push(sample("witnessed", "free-steps", codec::encode(&request)));
-    let response = PeerResponse::WitnessedQuery(Box::default(), witness);
+    let response = PeerResponse::WitnessedQuery(Box::new(QueryResponse::none_of([])), witness);
     messages.push(sample("witnessed", "answer", codec::encode(&response)));
     check_messages("api-messages", &messages);
 }

@@ -56,9 +56,6 @@ fn escalate<G: TestGroups>(refund: &Refund<'_, G>, claim: &Value) {
 }
 
 pub(super) fn write_samples<G: TestGroups>(refund: &Refund<'_, G>, claim: &Value) {
-    if refund.server.groups.feature_level() < FeatureLevels::OUTCOMES {
-        return;
-    }
     let rule = tools(", calls: 2, required: true, key_argument: key, success: { /paid: { equals: true } }");
     refund.bind(&(rule + "second_person: true\nreceipts: { pay: { approval: ok, tool: shop/refund } }"));
     ask(refund, claim, SCRIPT, RIGHT);

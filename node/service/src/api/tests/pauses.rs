@@ -116,9 +116,6 @@ fn assert_paused(envelope: &Value) {
 }
 
 pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
-    if server.groups.feature_level() < FeatureLevels::WRITE_PAUSES {
-        return;
-    }
     server.publish(PLAIN);
     let run = server.start_plain("mira", "paused");
     server.pause(&process("plain"));

@@ -118,7 +118,7 @@ fn node_commands() -> Vec<NodeCommand> {
         NodeCommand::Remove { node: 2 },
         NodeCommand::AddShards { from: 2, placement: vec![[1].into()] },
         NodeCommand::CreateJoinToken { expires_at: Timestamp(9) },
-        NodeCommand::RaiseFeatureLevel { level: FeatureLevels::SUPPORTED.newest, nodes: [1, 3, 4].into() },
+        NodeCommand::RaiseFeatureLevel { level: FeatureLevels::SERVED.newest, nodes: [1, 3, 4].into() },
         NodeCommand::RemoveChecked { node: 4, members: [1, 3, 4].into(), successor: Some(node(5)) },
         NodeCommand::SetKey { node: 5, key: [5; 32] },
         NodeCommand::RemoveFinally { node: 4 },
@@ -441,9 +441,7 @@ fn write_restore_samples(server: &RaftServer) {
     let item = UndoneItem::new(UndoneKind::Message, &org, "gated", "Sent.".to_owned());
     let item = UndoneItem { run: Some(run), repeat: Some(Repeat::RunEnd { webhook: "erp".to_owned() }), ..item };
     put(GROUPS[0], CatalogKey::Undone(1).encode(), codec::encode(&item));
-    if server.groups.feature_level() >= FeatureLevels::LIMITS {
         put(GROUPS[0], CatalogKey::LimitsRestored(&org, "gated").encode(), codec::encode(&row.at));
-    }
     let (webhook, command) = (WebhookId::new(&org, "gated", "erp"), Box::new(WebhookCommand::SkipEnd { run }));
     propose(GROUPS[1], Command::Shard(ShardCommand::Webhook { webhook, command }));
     let used = quorate_proto::stores::StoreChange::Use { url: "s3://backup".to_owned(), mark: "5f".to_owned() };
@@ -551,6 +549,7 @@ fn the_data_of_each_feature_level_can_be_read() {
 /// The runs continue where they were.
 fn check_runs(level: u32, rows: &[Sample]) {
     let (_, server) = start(rows, 2);
+    wait(server.groups.raise_groups()).unwrap();
     let supplier = server.ok("olga", "list_runs", r#"{"process":"supplier-onboarding"}"#);
     assert_eq!(text(&supplier, "items.0.state"), "ended");
     let runs = server.ok("mira", "list_runs", r#"{"process":"delivery"}"#);
@@ -559,8 +558,8 @@ fn check_runs(level: u32, rows: &[Sample]) {
     assert_eq!(states, ["active", "active", "cancelled", "ended", "waiting"]);
     let run = start_run(&server, "ready");
     finish(&server, &run);
-    let has_workflows = level >= FeatureLevels::WORKFLOWS;
-    assert_eq!(server.ok("a1", "describe", "{}").to_string().contains("workflow-1"), has_workflows);
+    // The process of the first level has no workflow.
+    let has_workflows = level > 1;
     let claim = server.ok("a1", "claim", &format!(r#"{{"runId":"{run}","stepId":"order","requestId":"claim-{run}"}}"#));
     assert_eq!(claim.to_string().contains(WORKFLOW), has_workflows);
 }
@@ -572,7 +571,7 @@ fn check_state(level: u32, rows: &[Sample]) {
     let log: Vec<_> = log.into_iter().filter(|(_, key, _)| !applied.contains(key)).collect();
     let (engine, server) = start(&log, 2);
     for group in GROUPS {
-        wait(server.groups.state(group)).unwrap();
+        wait(server.groups.state_at_any_level(group)).unwrap();
     }
     let computed = all_rows(&engine, Table::State, "state");
     let differing =

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use futures_util::TryStreamExt as _;
 use quorate_model::admin::UnsettledQuery;
+use quorate_proto::FeatureLevels;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, ShardCommand};
 use quorate_proto::tools::{CallAnswer, Settlement};
@@ -15,7 +16,7 @@ use quorate_statemachine::Machine;
 use quorate_statemachine::shard::backlog::Backlogs;
 use quorate_statemachine::shard::keys::{Key, Tag};
 use quorate_statemachine::shard::restored::compare::Comparison;
-use quorate_statemachine::shard::tools::backfill::CALLS_PER_TICK;
+use quorate_statemachine::replay::backfill::CALLS_PER_TICK;
 use quorate_statemachine::shard::verify::verify;
 use quorate_statemachine::shard::{read, retention};
 use quorate_statemachine::store::{Read as _, Store as _};
@@ -202,6 +203,12 @@ impl Upgraded {
         let rows = MemoryGroups::new(1, Arc::clone(&clock));
         TestServer::over(Arc::new(Self { rows, machine: Machine::default(), level: 4.into() }), clock)
     }
+
+    /// Raises the shard with a tick, as a node does.
+    fn upgrade(&self) {
+        self.level.store(FeatureLevels::SERVED.oldest, Ordering::Relaxed);
+        wait(self.propose(GroupId::Shard(0), Command::Shard(ShardCommand::Tick { run: None }))).unwrap().unwrap();
+    }
 }
 
 impl TestGroups for Upgraded {}
@@ -212,12 +219,8 @@ impl Groups for Upgraded {
         self.rows.shards()
     }
 
-    fn feature_level(&self) -> u32 {
-        self.level.load(Ordering::Relaxed)
-    }
-
     async fn propose(&self, group: GroupId, command: Command) -> Result<Outcome, Unavailable> {
-        let entry = Entry { level: self.feature_level(), at: self.local_state(group)?.at, origin: 1, command };
+        let entry = Entry { level: self.level.load(Ordering::Relaxed), at: self.local_state(group)?.at, origin: 1, command };
         let mut store = self.rows.store(group);
         let outcome = self.machine.apply(&mut store, &entry).unwrap();
         self.rows.set_store(group, store);
@@ -247,8 +250,8 @@ fn an_upgrade_lists_the_old_calls_that_no_person_has_dealt_with() {
             "freed" => refund.free("olga", 1).unwrap(),
             decision => refund.decide("olga", decision),
         }
-        server.groups.level.store(5, Ordering::Relaxed);
         assert_eq!(listed(&server, "olga").len(), 0, "{then}");
+        server.groups.upgrade();
         server.advance(2 * DAY_MINUTES);
         let retention = on_node(&server, 1, keep_for(1));
         for _ in 0..2 {
@@ -274,7 +277,7 @@ fn an_upgrade_lists_old_calls_with_their_approvers_and_adds_nothing_to_the_past_
     refund.pay(&claim, "{}");
     refund.pay(&claim, RIGHT);
     assert!(!server.groups.rows.store(shard(&refund)).rows().any(|(key, _)| key[0] >= Tag::CallEntry as u8));
-    server.groups.level.store(5, Ordering::Relaxed);
+    server.groups.upgrade();
     let listed = || {
         let calls = super::call_list::all(&server).into_iter();
         calls.map(|call| format!("{} {}", call.outcome, call.approved_by.concat())).collect::<Vec<_>>()
@@ -293,7 +296,7 @@ fn an_upgrade_reads_old_calls_in_parts() {
     for name in 0..11 {
         cancelled_with_calls(&server, name, CALLS_PER_TICK / 10);
     }
-    server.groups.level.store(5, Ordering::Relaxed);
+    server.groups.level.store(FeatureLevels::SERVED.oldest, Ordering::Relaxed);
     for (more, count) in [(true, CALLS_PER_TICK), (false, CALLS_PER_TICK / 10 * 11)] {
         let tick = server.groups.propose(GroupId::Shard(0), Command::Shard(ShardCommand::Tick { run: None }));
         assert_eq!(wait(tick).unwrap(), Ok(Reply::Ticked { more }));

@@ -27,7 +27,6 @@ struct TwoNodes {
     groups: Arc<MemoryGroups>,
     other: Arc<Api>,
     is_other_silent: AtomicBool,
-    level: AtomicU32,
     reads: AtomicUsize,
     changed: Notify,
 }
@@ -36,10 +35,6 @@ struct TwoNodes {
 impl Groups for TwoNodes {
     fn shards(&self) -> Shards {
         self.groups.shards()
-    }
-
-    fn feature_level(&self) -> u32 {
-        self.level.load(SeqCst)
     }
 
     async fn propose(&self, group: GroupId, command: Command) -> Result<Outcome, Unavailable> {
@@ -82,7 +77,6 @@ fn with_batching(free: usize, test: impl AsyncFnOnce(&TestServer, &TwoNodes, &[S
         groups: server.groups.clone(),
         other: server.api.clone(),
         is_other_silent: false.into(),
-        level: FeatureLevels::WORK_BATCHES.into(),
         reads: 0.into(),
         changed: Notify::new(),
     });
@@ -236,10 +230,3 @@ fn a_silent_leader_leaves_the_steps_of_the_others() {
     });
 }
 
-#[test]
-fn an_older_feature_level_batches_no_calls() {
-    with_batching(9, async |server, nodes, runs| {
-        nodes.level.store(FeatureLevels::WORK_BATCHES - 1, SeqCst);
-        assert_eq!(list(server, "a2").await, runs);
-    });
-}

@@ -31,8 +31,7 @@ impl Api {
         if let Some(destination) = call.arguments.str("destination") {
             check_destination(Some(destination))?;
             let hash = schema.ok_or_else(|| invalid(vec!["schema: required with destination".to_owned()]))?;
-            let is_compared = self.groups.feature_level() >= FeatureLevels::EFFECTS;
-            schema = Some(if is_compared { with_destination(&hash, destination) } else { hash });
+            schema = Some(with_destination(&hash, destination));
         }
         let entry = CallEntry::BeginAction { action: action(call).unwrap_or(0), schema };
         let mut answer = self.record_calls(call, &token, entry).await?;

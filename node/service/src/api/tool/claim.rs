@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::shard::Action;
 use quorate_proto::{FeatureLevels, GroupId, Pauses, Query, QueryAnswer, Refusal, RunId};
 use quorate_raft::groups::GroupState;
@@ -63,9 +64,6 @@ impl Api {
     pub(crate) async fn claim(&self, call: &Call) -> ToolResult {
         let run = self.run_of(call).await?;
         let (step, key) = (call.arguments.required_string("stepId")?, self.signing_key().await?.id);
-        if self.groups.feature_level() < FeatureLevels::FLEETS {
-            return self.write(call, run.0.shard, Action::Claim { run, step, key }).await;
-        }
         let (request, lease_limit) = (call.arguments.required_string("requestId")?, self.settings.repeated_leases);
         let preview = |state: &GroupState| {
             claimable::preview(state, &self.definitions, (&call.caller, &request), (run, &step))
@@ -107,8 +105,8 @@ impl Api {
     /// the other call (ERR-ORDER).
     pub(crate) async fn is_used_at_home(&self, (org, request): (&str, &str)) -> Result<bool, Refusal> {
         let home = self.home_of(org, request);
-        let query = Query::RequestUsedOrMoved { org: org.to_owned(), request: request.to_owned() };
-        Ok(self.query(GroupId::Shard(home), query).await? != QueryAnswer::RequestUsed(false))
+        let query = ask::RequestUsedOrMoved { org: org.to_owned(), request: request.to_owned() };
+        self.query(GroupId::Shard(home), query).await
     }
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Span;
 use quorate_model::view::{self, RunView};
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::shard::{Action, Token};
 use quorate_proto::{Caller, FeatureLevels, Query, QueryAnswer, Refusal, Report, RunId};
 use quorate_raft::groups::GroupState;
@@ -22,17 +23,6 @@ const TOOLS_MAX: usize = 200;
 const FILES_MAX: usize = 1000;
 
 impl Api {
-    pub(crate) fn has_claims_profile(&self) -> bool {
-        self.groups.feature_level() >= FeatureLevels::GIVE_BACK
-    }
-
-    pub(crate) async fn require_profile(&self, tool: &Tool, (profile, level): (&str, u32)) -> Result<(), Refusal> {
-        if self.has_level(level).await? {
-            return Ok(());
-        }
-        Err(invalid(vec![format!("{}: not available until describe lists the profile {profile}", tool.name)]))
-    }
-
     pub(crate) async fn give_back(&self, call: &Call) -> ToolResult {
         let token = self.verify_token(call).await?;
         let note = call.arguments.non_blank("note");
@@ -67,7 +57,7 @@ impl Api {
         let files = self.without_hidden_files(&call.caller, token.run.0.shard, files).await?.into_iter().collect();
         let [input, output] = [report.input_tokens, report.output_tokens].map(Option::unwrap_or_default);
         let shard = token.run.0.shard;
-        if input + output == 0 || !self.has_tools_profile() {
+        if input + output == 0 {
             return self.write(call, shard, Action::Report { token, report, files }).await;
         }
         let prices = self.prices(&call.caller.org);
@@ -130,13 +120,8 @@ impl Api {
 
     /// What agents have reported about the present results and the open escalations of a run.
     pub async fn reports(&self, reader: &Caller, run: RunId) -> Result<view::Reports, Refusal> {
-        if !self.has_claims_profile() {
-            return Ok(view::Reports::new());
-        }
-        let query = self.for_reader(reader, Query::Reports { org: reader.org.clone(), run });
-        let QueryAnswer::Reports(reports) = self.query(group_of(run), query).await? else {
-            return Err(retry("unexpected answer of the shard"));
-        };
+        let query = for_reader(reader, ask::Reports { org: reader.org.clone(), run });
+        let reports = self.query(group_of(run), query).await?;
         View::from_json(&reports.into()).map_err(|error| retry(&format!("unexpected answer of the shard: {error}")))
     }
 }

@@ -23,15 +23,17 @@ impl Api {
         };
         let mut profiles = vec![PARALLEL_PROFILE.to_owned()];
         profiles.extend(self.evaluator.as_ref().map(|_| CHECK_PROFILE.to_owned()));
-        profiles.extend((self.groups.feature_level() >= FeatureLevels::WORKFLOWS).then(|| WORKFLOW_PROFILE.into()));
-        profiles.extend(self.has_claims_profile().then(|| CLAIMS_PROFILE.into()));
-        profiles.extend(self.has_access_profile().then(|| ACCESS_PROFILE.into()));
-        profiles.extend(self.has_tools_profile().then(|| TOOLS_PROFILE.into()));
-        profiles.extend((self.groups.feature_level() >= FeatureLevels::TAKE).then(|| TAKE_PROFILE.into()));
-        profiles
-            .extend((self.groups.feature_level() >= FeatureLevels::OUTCOMES).then(|| tools::OUTCOMES_PROFILE.into()));
-        profiles.extend((self.groups.feature_level() >= FeatureLevels::ACTIONS).then(|| tools::ACTIONS_PROFILE.into()));
-        profiles.extend((self.groups.feature_level() >= FeatureLevels::GATEWAY).then(|| tools::GATEWAY_PROFILE.into()));
+        let always = [
+            WORKFLOW_PROFILE,
+            CLAIMS_PROFILE,
+            ACCESS_PROFILE,
+            TOOLS_PROFILE,
+            TAKE_PROFILE,
+            tools::OUTCOMES_PROFILE,
+            tools::ACTIONS_PROFILE,
+            tools::GATEWAY_PROFILE,
+        ];
+        profiles.extend(always.map(str::to_owned));
         profiles.extend(self.is_copy().then(|| tools::COPY_PROFILE.into()));
         DescribeAnswer {
             protocol: "agentprocess".to_owned(),

@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use agentprocess::StepKind;
 use agentprocess::json::Value;
 use quorate_proto::checks::places;
+use quorate_proto::reading::ReadingRules;
 use quorate_proto::tools::ToolRules;
 use quorate_proto::{Code, FeatureLevels, GroupId, Refusal};
 use quorate_raft::groups::GroupState;
@@ -57,12 +58,11 @@ impl Api {
         if let Some(tool) = call.arguments.str("tool") {
             rights::start(caller, &process, &rules.access).map_err(Refusal::from)?;
             let arguments = Value::from(call.arguments.object("arguments").unwrap_or_default());
-            let rule = rule_of(&rules.controls.tools, tool, &arguments, self.groups.feature_level());
+            let rule = rule_of(&rules.controls.tools, tool, &arguments);
             data.rule = Raw::new(rule.map(str::to_owned));
             let bound = rules.controls.tools.actions().find(|bound| bound.tool == tool);
             data.key_argument = Raw::new(bound.and_then(|bound| bound.rule.effect.key_argument.clone()));
-            // From this level on, each node takes the argument `definition`.
-            if let Some(bound) = bound.filter(|_| self.groups.feature_level() >= FeatureLevels::AMENDMENTS) {
+            if let Some(bound) = bound {
                 let definition = call.arguments.object("definition");
                 let secrets = secrets::pointers(Some(bound.action), definition.as_ref(), &arguments);
                 data.secrets = Some(secrets);
@@ -75,11 +75,11 @@ impl Api {
 }
 
 /// Classifies a gateway's call by the rules. With `None`, the tool's hint decides whether the call only reads.
-fn rule_of(rules: &ToolRules, tool: &str, arguments: &Value, level: u32) -> Option<&'static str> {
+fn rule_of(rules: &ToolRules, tool: &str, arguments: &Value) -> Option<&'static str> {
     let Some(bound) = rules.actions().find(|bound| bound.tool == tool) else {
         return rules.writes(tool).map(|writes| if writes { "write" } else { "read" });
     };
     // There is no run yet, so a comparison with run data does not hold.
-    let Ok(only_reads) = bound.action.only_reads::<Infallible>(arguments, level, |_| Ok(None));
+    let Ok(only_reads) = bound.action.only_reads::<Infallible>(arguments, ReadingRules::Declared, |_| Ok(None));
     Some(if only_reads { "read" } else { "action" })
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::Object;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::{GroupId, PageSize, Query, QueryAnswer, Refusal, RunFilter, RunId, RunListItem, RunState, RunsKey};
 use quorate_views::run::ListedRun;
 
@@ -25,7 +26,7 @@ impl Api {
         };
         let org = &call.caller.org;
         let query = |after, limit| {
-            self.for_reader(&call.caller, Query::Runs { org: org.clone(), filter: filter.clone(), after, limit })
+            for_reader(&call.caller, ask::Runs { org: org.clone(), filter: filter.clone(), after, limit })
         };
         let from = self.cursor(call).await?.unwrap_or_default();
         let (rows, next) = self.read_runs(query, from, a.page_size()).await?;
@@ -41,18 +42,18 @@ impl Api {
     }
 
     /// A page of runs after `from`, and the position after them unless they are the last ones.
-    pub(crate) async fn read_runs(
+    pub(crate) async fn read_runs<Q: Ask<Answer = ask::RunsPage>>(
         &self,
-        query: impl Fn(Option<RunsKey>, usize) -> Query,
+        query: impl Fn(Option<RunsKey>, usize) -> Q,
         from: Position<RunsKey>,
         size: PageSize,
-    ) -> Result<ListPage<RunListItem>, Refusal> {
+    ) -> Result<ListPage<RunsKey, RunListItem>, Refusal> {
         let mut next = Some(from);
         let (mut rows, mut bytes) = (Vec::new(), 0);
         for _ in 0..QUERIES_MAX {
             let (items, left) = (size.items - rows.len(), size.bytes.saturating_sub(bytes));
             let Some(from) = next.as_ref().filter(|_| items > 0 && left > 0) else { break };
-            match self.list::<RunListItem>(|after| query(after, items), from, PageSize { items, bytes: left }).await {
+            match self.list(|after| query(after, items), from, PageSize { items, bytes: left }).await {
                 Ok((found, after)) => {
                     bytes += found.iter().map(|(_, row)| row.input_bytes).sum::<u64>();
                     // Only the first row may exceed the size of a page.
@@ -80,9 +81,7 @@ impl Api {
         let mut inputs = BTreeMap::new();
         for shard in runs_without_inputs().map(|run| run.0.shard).collect::<BTreeSet<_>>() {
             let runs = runs_without_inputs().filter(|run| run.0.shard == shard).collect();
-            let QueryAnswer::Inputs(found) = self.query(GroupId::Shard(shard), Query::Inputs { runs }).await? else {
-                return Err(retry("unexpected answer of the shard"));
-            };
+            let found = self.query(GroupId::Shard(shard), ask::Inputs { runs }).await?;
             inputs.extend(found);
         }
         Ok(inputs)

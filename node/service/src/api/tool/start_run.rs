@@ -2,6 +2,7 @@
 
 use agentprocess::workflow::workflows_of;
 use futures_util::future::join_all;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::bindings::InstallRules;
 use quorate_proto::pauses::InstallPauses;
 use quorate_proto::shard::{Action, BoundStart, InstallVersion, ShardCommand};
@@ -146,8 +147,8 @@ impl Api {
         let not_found = || Refusal::new(Code::NotFound, "no such process or version in this organization");
         let row = row.ok_or_else(not_found)?;
         let spread = async |group| {
-            let query = Query::RoleMap { org: org.to_owned(), process: process.to_owned(), version };
-            if let QueryAnswer::RoleMap(Some(installed)) = self.query(group, query).await?
+            let query = ask::RoleMap { org: org.to_owned(), process: process.to_owned(), version };
+            if let Some(installed) = self.query(group, query).await?
                 && installed < row.mapping
             {
                 self.propose_install(group, self.install_command(org, &row)).await?;

@@ -81,10 +81,6 @@ fn call_result(fields: &Object) -> CallResult {
 }
 
 impl Api {
-    pub(crate) fn has_tools_profile(&self) -> bool {
-        self.groups.feature_level() >= FeatureLevels::TOOL_JOURNAL
-    }
-
     pub(crate) async fn begin_call(&self, call: &Call) -> ToolResult {
         let fields = call.arguments.fields();
         let number = call.arguments.number("try").and_then(|number| u32::try_from(number).ok());

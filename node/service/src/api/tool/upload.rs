@@ -2,6 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::homes::{HomesCommand, MovedId};
 use quorate_proto::shard::{Action, ShardCommand};
 use quorate_proto::{
@@ -53,8 +54,7 @@ impl Api {
         let file = self.file_id(org, &fingerprint, shard).await?;
         // If the id is used, the call is a repetition or a conflict. Neither needs new chunks. If the other call is refused
         // meanwhile, this one gets `retry`.
-        let used = self.query(group, Query::RequestUsed { org: org.clone(), request }).await?;
-        let is_used = used == QueryAnswer::RequestUsed(true);
+        let is_used = self.query(group, ask::RequestUsed { org: org.clone(), request }).await?;
         let (sha256, length) = (Sha256::digest(&bytes), bytes.len() as u64);
         let store = self.writable_upload_store()?;
         let chunks = if store.is_some() && !is_used { 0 } else { bytes.chunks(CHUNK_BYTES).len() };

@@ -91,7 +91,7 @@ impl Api {
                         Err(Unavailable(format!("node {node} does not lead it")))
                     }
                     PeerResponse::Call(_)
-                    | PeerResponse::Query(_)
+                    | PeerResponse::Unused1
                     | PeerResponse::Offer(_)
                     | PeerResponse::FreeSteps(_)
                     | PeerResponse::WitnessedQuery(..) => {

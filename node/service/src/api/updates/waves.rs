@@ -80,10 +80,8 @@ impl Job for WidenWaves<'_> {
 
 impl Api {
     async fn next_round(&self, topic: Topic, change: u64, mut list: WorkList) {
-        if self.has_access_profile() {
-            // The agents of a wave can have different steps. It must not end before the right one is told.
-            list.caller = server_reader(&list.caller.org);
-        }
+        // The agents of a wave can have different steps. It must not end before the right one is told.
+        list.caller = server_reader(&list.caller.org);
         let page = self.work_page(&list, &Position::default(), page_of(COUNTED_MAX)).await.ok();
         let ready: Option<Vec<_>> = page.map(|(rows, _)| rows.into_iter().map(|(key, _)| key).collect());
         self.subscriptions.next_round(topic, change, ready.as_deref());

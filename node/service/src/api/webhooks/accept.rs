@@ -6,6 +6,7 @@ use agentprocess::json::{self, Object, Value};
 use futures_util::future::BoxFuture;
 use quorate_model::admin::FoundRun;
 use quorate_model::inbound::{self, Content, Delivery, Inputs, Intent, Request};
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::bindings::InboundAction;
 use quorate_proto::inbound::InboundMode;
 use quorate_proto::released_texts::SAME_CALL;
@@ -187,9 +188,9 @@ impl Api {
     }
 
     async fn has_taken_effect(&self, org: &str, request: String) -> Result<bool, Refusal> {
-        let query = Query::RequestRecorded { org: org.to_owned(), request };
-        let response = self.query_groups(self.all_shards().await?.into_iter().collect(), &query, QUERY_LIMIT).await;
-        let is_recorded = response.answers.contains(&QueryAnswer::RequestUsed(true));
+        let query = ask::RequestRecorded { org: org.to_owned(), request };
+        let response = self.query_groups(self.all_shards().await?.into_iter().collect(), query, QUERY_LIMIT).await;
+        let is_recorded = response.answers.contains(&true);
         if is_recorded || response.unanswered.is_empty() {
             return Ok(is_recorded);
         }

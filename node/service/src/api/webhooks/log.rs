@@ -127,8 +127,7 @@ impl Api {
         mut counts: BTreeMap<DeliveryResult, u32>,
     ) {
         let home = home_shard(&webhook.org, &webhook.process, self.groups.shards());
-        let can_count = self.check_level(FeatureLevels::CONTROLS).is_ok();
-        counts.retain(|result, _| can_count && self.log_limits.must_count(webhook, *result, self.clock.uptime_ms()));
+        counts.retain(|result, _| self.log_limits.must_count(webhook, *result, self.clock.uptime_ms()));
         let mut changes = Vec::new();
         for delivery in entries {
             let shard = GroupId::Shard(delivery.run.map_or(home, |run| run.0.shard));

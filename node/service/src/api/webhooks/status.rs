@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::{InboundStatus, OutboundStatus, ReceivedDelivery, WaitingMessage, WebhookStatus};
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::webhooks::{DeliveryCounts, DeliveryResult, ShardWebhooks, WebhookCommand, WebhookId};
 use quorate_proto::{Code, Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal};
@@ -46,7 +47,6 @@ impl Api {
         if !self.bindings(&webhook.org, &webhook.process).await?.rules.outbound.contains_key(&webhook.name) {
             return Err(Refusal::new(Code::NotFound, "The bindings of this process have no such outbound webhook."));
         }
-        self.require_level(FeatureLevels::BINDINGS).await?;
         let mut changes = Vec::new();
         for shard in self.groups.shards().groups() {
             changes.push(self.change_webhook(shard, webhook, WebhookCommand::Retry));
@@ -79,33 +79,20 @@ impl Api {
 
     /// Returns the delivery counts of each inbound webhook. Empty if their shard does not answer.
     async fn delivery_counts(&self, org: &str, process: &str) -> BTreeMap<String, DeliveryCounts> {
-        if self.check_level(FeatureLevels::CONTROLS).is_err() {
-            return BTreeMap::new();
-        }
         let home = GroupId::Shard(home_shard(org, process, self.groups.shards()));
-        let query = Query::DeliveryCounts { org: org.to_owned(), process: process.to_owned() };
-        let Some(QueryAnswer::DeliveryCounts(counts)) =
-            self.query_groups([home].into(), &query, TIME_LIMIT).await.answers.pop()
-        else {
-            return BTreeMap::new();
-        };
-        counts.into_iter().collect()
+        let query = ask::DeliveryCounts { org: org.to_owned(), process: process.to_owned() };
+        self.query_groups([home].into(), query, TIME_LIMIT).await.answers.into_iter().flatten().collect()
     }
 
     /// Collects the webhook state of all shards, and returns whether all have answered.
     async fn gather_webhooks(&self, org: &str, process: &str) -> Result<(ShardWebhooks, bool), Refusal> {
         let mut all = ShardWebhooks::default();
-        if !self.has_level(FeatureLevels::BINDINGS).await? {
-            return Ok((all, true));
-        }
-        let query = Query::Webhooks { org: org.to_owned(), process: process.to_owned() };
-        let response = self.query_groups(self.groups.shards().groups().collect(), &query, TIME_LIMIT).await;
-        for answer in response.answers {
-            if let QueryAnswer::Webhooks(found) = answer {
-                all.queues.extend(found.queues);
-                all.messages.extend(found.messages);
-                all.deliveries.extend(found.deliveries);
-            }
+        let query = ask::Webhooks { org: org.to_owned(), process: process.to_owned() };
+        let response = self.query_groups(self.groups.shards().groups().collect(), query, TIME_LIMIT).await;
+        for found in response.answers {
+            all.queues.extend(found.queues);
+            all.messages.extend(found.messages);
+            all.deliveries.extend(found.deliveries);
         }
         all.messages.sort_by_key(|(.., message)| message.at);
         all.deliveries.sort_by_key(|(_, delivery)| Reverse(delivery.at));

@@ -22,7 +22,6 @@ impl Api {
         Box::pin(async move {
             let WebhookId { org, process, name } = &request.webhook;
             let (binding, bound) = self.inbound_webhook(&request.webhook).await?;
-            self.require_level(FeatureLevels::BINDINGS).await?;
             if let Err(error) = self.check_delivery(&request, &binding) {
                 self.log_unverified(&request.webhook, bound, error.message()).await;
                 return Err(error);

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::take::{OldestStep, StepFilter};
 use quorate_proto::{Caller, CallerKind, Grant, Query, QueryAnswer, WorkKey, codec};
 use sha2::{Digest as _, Sha256};
@@ -87,12 +88,10 @@ impl Backlog<'_> {
 
     async fn survey(&self, limit: Duration) -> (Instant, Instant) {
         let start = Instant::now();
-        let query = Query::OldestStep { caller: Box::new(self.caller.clone()), filter: self.filter.clone() };
-        let answers = self.api.query_groups(self.api.groups.shards().groups().collect(), &query, limit).await.answers;
-        let by_shard = answers.into_iter().filter_map(|answer| {
-            let QueryAnswer::OldestStep(oldest) = answer else { return None };
-            Some((oldest.step.or(oldest.after)?.run.0.shard, oldest))
-        });
+        let query = ask::OldestStep { caller: Box::new(self.caller.clone()), filter: self.filter.clone() };
+        let answers = self.api.query_groups(self.api.groups.shards().groups().collect(), query, limit).await.answers;
+        let by_shard =
+            answers.into_iter().filter_map(|oldest| Some((oldest.step.or(oldest.after)?.run.0.shard, oldest)));
         *lock(&self.shared.shards) = by_shard.collect();
         (start, start + SURVEY_INTERVAL.max(self.time_until_old()).max(start.elapsed() * PAUSE_FACTOR))
     }

@@ -89,9 +89,7 @@ impl Api {
         let mut calls = lock(&self.work_batches.calls);
         let times = calls.insert(org.to_owned());
         times.push_back(Instant::now());
-        times.len() > CALLS_MIN
-            && times.pop_front().is_some_and(|first| first.elapsed() < OFFER_LIFE)
-            && self.groups.feature_level() >= FeatureLevels::WORK_BATCHES
+        times.len() > CALLS_MIN && times.pop_front().is_some_and(|first| first.elapsed() < OFFER_LIFE)
     }
 
     /// Waits for a step from the next batch. `None` if no step is ready, none was free before the deadline, or a leader did not answer.
@@ -200,11 +198,7 @@ impl Api {
             let Leader::Node(node) = self.groups.leader(group) else {
                 return self.answer_free_steps(&request, &Witness::default()).await;
             };
-            let request = if self.has_witnesses() {
-                PeerRequest::WitnessedFreeSteps(Box::new(request), self.groups.witness(node))
-            } else {
-                PeerRequest::FreeSteps(Box::new(request))
-            };
+            let request = PeerRequest::WitnessedFreeSteps(Box::new(request), self.groups.witness(node));
             let response = self.ask_peer(node, group, codec::encode(&request)).await;
             if let Ok(PeerResponse::FreeSteps(found)) = response { found } else { None }
         };

@@ -97,9 +97,7 @@ impl Api {
 
     async fn ask_for_offer(&self, request: OfferRequest) -> Option<WorkKey> {
         let group = GroupId::Shard(request.shard);
-        if let Leader::Node(node) = self.groups.leader(group)
-            && self.groups.feature_level() >= FeatureLevels::FLEETS
-        {
+        if let Leader::Node(node) = self.groups.leader(group) {
             let asked = self.ask_peer(node, group, codec::encode(&PeerRequest::Offer(request.clone())));
             if let Ok(Ok(PeerResponse::Offer(offered))) = tokio::time::timeout(ASK_LIMIT, asked).await {
                 return offered;

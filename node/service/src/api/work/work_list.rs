@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use quorate_env::backoff::Backoff;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::{Caller, GroupId, Page, PageSize, Query, QueryAnswer, Refusal, WorkKey, WorkListItem};
 use quorate_views::work_item::ReadyItem;
 use serde::{Deserialize, Serialize};
@@ -29,12 +30,12 @@ pub(crate) struct WorkList {
 }
 
 impl WorkList {
-    fn query(&self, size: PageSize) -> impl Fn(Option<WorkKey>) -> Query {
-        move |after| Query::Work { caller: self.caller.clone(), process: self.process.clone(), after, size }
+    fn query(&self, size: PageSize) -> impl Fn(Option<WorkKey>) -> ask::Work {
+        move |after| ask::Work { caller: self.caller.clone(), process: self.process.clone(), after, size }
     }
 }
 
-pub(crate) type WorkPage = ListPage<WorkListItem>;
+pub(crate) type WorkPage = ListPage<WorkKey, WorkListItem>;
 
 impl Api {
     /// Returns a page of the work list that leaves no step out.
@@ -44,7 +45,7 @@ impl Api {
         from: &Position<WorkKey>,
         size: PageSize,
     ) -> Result<WorkPage, Refusal> {
-        self.list::<WorkListItem>(list.query(size), from, size).await
+        self.list(list.query(size), from, size).await
     }
 
     pub(crate) async fn first_agent_page(&self, list: &WorkList, size: PageSize) -> Result<WorkPage, Refusal> {
@@ -59,8 +60,7 @@ impl Api {
             }
             // The batch may have waited for a silent leader already (LIST-PARTIAL).
             let limit = if is_batched { LIST_LIMIT.saturating_sub(start.elapsed()).max(ASK_LIMIT) } else { LIST_LIMIT };
-            let mut page =
-                self.list_within::<WorkListItem>(limit, list.query(size), &Position::default(), size).await?;
+            let mut page = self.list_within(limit, list.query(size), &Position::default(), size).await?;
             let first = Box::pin(self.choose_first(list, &mut page, is_competing)).await;
             let remaining = deadline.saturating_duration_since(Instant::now());
             if first.is_some() || page.0.is_empty() || remaining.is_zero() {
@@ -76,8 +76,8 @@ impl Api {
         let (shard, mut rows) = (step.key.run.0.shard, vec![(step.key, step.item)]);
         if step.is_repeated && size.items > 1 {
             let query = list.query(size)(Some(step.key));
-            let more = self.query_groups([GroupId::Shard(shard)].into(), &query, ASK_LIMIT).await.answers;
-            rows.extend(merge::<WorkListItem>(more, size).rows.into_iter().filter(|(_, row)| !is_deferred(row)));
+            let more = self.query_groups([GroupId::Shard(shard)].into(), query, ASK_LIMIT).await.answers;
+            rows.extend(merge(more, size).rows.into_iter().filter(|(_, row)| !is_deferred(row)));
             (rows, _) = start_at((rows, None), None, size);
         }
         // Other shards can have older steps that are free.
@@ -120,6 +120,6 @@ pub(super) fn is_deferred(row: &WorkListItem) -> bool {
 /// One page of these rows, without those before `first`.
 fn start_at((mut rows, next): WorkPage, first: Option<WorkKey>, size: PageSize) -> WorkPage {
     rows.retain(|(key, _)| first.is_none_or(|first| *key >= first));
-    let page = merge::<WorkListItem>(vec![QueryAnswer::Work(Page { rows, more: None })], size);
+    let page = merge([Page { rows, more: None }], size);
     (page.rows, page.more.map(Position::after).or(next))
 }

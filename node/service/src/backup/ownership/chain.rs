@@ -40,7 +40,6 @@ pub(super) struct OwnerFile {
     pub(super) cluster: String,
     /// The clusters that the owner descends from, and earlier owners.
     pub(super) replaced: Vec<String>,
-    pub(super) challenger: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -251,15 +250,13 @@ pub(super) async fn create_first(store: &dyn ObjectStore, file: &OwnerFile) -> a
     Ok(create(store, &FIRST.into(), serde_json::to_vec(file)?.into()).await?)
 }
 
-/// Overwrites the first owner file, for clusters of release 0.3.0. Returns whether that worked: a write-once store refuses it.
-pub(super) async fn overwrite_first(store: &dyn ObjectStore, file: &OwnerFile) -> bool {
+/// Overwrites the first owner file, so that a cluster of release 0.3.0 stops if it is started again. A write-once store refuses it.
+pub(super) async fn overwrite_first(store: &dyn ObjectStore, file: &OwnerFile) {
     let written = async {
         timeout(OVERWRITE_TIMEOUT, store.put(&FIRST.into(), serde_json::to_vec(file)?.into())).await??;
         anyhow::Ok(())
     };
-    let written = written.await;
-    if let Err(error) = &written {
+    if let Err(error) = written.await {
         tracing::warn!(%error, "cannot overwrite {FIRST}; only clusters of release 0.3.0 need that");
     }
-    written.is_ok()
 }

@@ -157,7 +157,7 @@ impl Stores {
         (!is_named).then_some(Link::Uses { cluster, url, mark })
     }
 
-    /// The history lacks the mark of a waived store, and that of a new one below feature level 6.
+    /// The history lacks the mark of a waived store.
     fn known_mark(&self, url: &str) -> Option<String> {
         let mut findings = self.findings();
         findings.history.mark(url).cloned().or_else(|| findings.of(url).chain.mark.clone())
@@ -171,14 +171,11 @@ impl Stores {
     }
 
     async fn keep_first(&self, store: &dyn ObjectStore, chain: &Chain, history: &History) -> anyhow::Result<()> {
-        let replaced = history.replaced.iter().cloned().collect();
-        let own = OwnerFile { cluster: self.cluster.clone(), replaced, challenger: None };
-        let Some(first) = &chain.first else { return create_first(store, &own).await };
-        // The challenge of release 0.3.0.
-        if first.cluster == own.cluster && first.challenger.is_some() {
-            overwrite_first(store, &OwnerFile { challenger: None, ..first.clone() }).await;
+        if chain.first.is_some() {
+            return Ok(());
         }
-        Ok(())
+        let replaced = history.replaced.iter().cloned().collect();
+        create_first(store, &OwnerFile { cluster: self.cluster.clone(), replaced }).await
     }
 
     /// Adds a store to the history. That also ends the waiver of `backup.url`. This store must have passed its test: without
@@ -195,7 +192,7 @@ impl Stores {
                 StoreRole::Earlier | StoreRole::Files => findings.history.needed().any(|needed| needed == url),
             }
         };
-        if !is_wanted || self.groups.feature_level() < FeatureLevels::STORES {
+        if !is_wanted {
             return Ok(());
         }
         let change = Box::new(Named(StoreChange::Use { url: url.to_owned(), mark: mark.to_owned() }));

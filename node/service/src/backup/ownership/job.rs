@@ -112,15 +112,9 @@ impl Stores {
     /// Asks the other nodes about the stores, on a node that cannot use a store itself.
     async fn ask_peers(self: Arc<Self>) {
         let peers = self.groups.authorities_of_peers().await;
-        let mut replacement = peers.values().find_map(|peer| {
+        let replacement = peers.values().find_map(|peer| {
             Some(Replacement { successor: peer.successor.clone(), problem: peer.replacement()?.to_string() })
         });
-        if self.groups.feature_level() < FeatureLevels::STORES {
-            let reports = self.groups.statuses([]).await.into_iter().filter_map(|(_, report)| report.ok());
-            let problem =
-                reports.flat_map(|report| report.problems.blocking).find(|why| NodeProblem::Replaced.is_in(why));
-            replacement = problem.map(|problem| Replacement { successor: None, problem });
-        }
         self.note(|findings| {
             findings.replacement = findings.replacement.take().or(replacement);
             findings.is_confirmed |= peers.values().any(|peer| peer.is_confirmed);

@@ -69,7 +69,7 @@ impl Stores {
         }
         if chain.first.is_some_and(|first| first.cluster == successor) {
             let replaced = self.findings().history.replaced.iter().cloned().collect();
-            overwrite_first(&*store, &OwnerFile { cluster: self.cluster.clone(), replaced, challenger: None }).await;
+            overwrite_first(&*store, &OwnerFile { cluster: self.cluster.clone(), replaced }).await;
         }
         Ok(())
     }

@@ -64,6 +64,10 @@ enum Objection {
     )]
     Silent { cluster: String, address: String, error: String },
     #[error(
+        "cluster {0} has a release that cannot say whether it still runs. Stop all of its nodes, and repeat the command with: --replaces {0}"
+    )]
+    TooOld(String),
+    #[error(
         "it was emptied or exchanged, so calls of the old cluster could be executed a second time. Bring its objects back. To accept \
          that: {ACCEPT}"
     )]
@@ -84,8 +88,6 @@ struct StoreTakeover<'a> {
     chain: Chain,
     has_answered: bool,
     is_waived: bool,
-    /// Whether a cluster of release 0.3.0 can see the challenge.
-    has_challenged_first: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -188,17 +190,7 @@ async fn run_all(attempts: &mut [StoreTakeover<'_>], step: Step, history: &Histo
 impl<'a> StoreTakeover<'a> {
     fn new(stores: &'a Stores, takeover: &'a Takeover, url: String, role: StoreRole) -> Self {
         let chain = stores.known_chain(&url, role);
-        Self {
-            stores,
-            takeover,
-            url,
-            role,
-            store: None,
-            chain,
-            has_answered: false,
-            is_waived: false,
-            has_challenged_first: false,
-        }
+        Self { stores, takeover, url, role, store: None, chain, has_answered: false, is_waived: false }
     }
 
     async fn run(&mut self, step: Step, history: &History) -> Result<(), String> {
@@ -269,6 +261,11 @@ impl<'a> StoreTakeover<'a> {
         self.chain.first.as_ref().filter(|first| replaced.contains(&first.cluster))
     }
 
+    /// Releases up to 0.3.0 read no links. They leave no mark either.
+    fn may_ignore_challenge(&self) -> bool {
+        self.role != StoreRole::Files && self.chain.mark.is_none() && !self.is_waived
+    }
+
     /// An operator who gives up the old cluster's writes has not given up a store that fails just now. So the store must have stopped
     /// the previous release, at any node. If the history knows of none, it is enough that the store has been gone since the start.
     fn may_waive(&self) -> bool {
@@ -318,14 +315,8 @@ impl<'a> StoreTakeover<'a> {
     }
 
     async fn challenge(&mut self, store: Store, replaced: Vec<String>) -> anyhow::Result<()> {
-        let cluster = self.cluster().to_owned();
         if !self.has_last_word() {
-            let challenge = Link::Challenge { cluster: cluster.clone(), replaced: replaced.clone() };
-            self.chain.append(&*store, &challenge).await?;
-        }
-        if let Some(first) = self.related_first(&replaced) {
-            let challenged = OwnerFile { challenger: Some(cluster), ..first.clone() };
-            self.has_challenged_first = overwrite_first(&*store, &challenged).await;
+            self.chain.append(&*store, &Link::Challenge { cluster: self.cluster().to_owned(), replaced }).await?;
         }
         Ok(())
     }
@@ -335,11 +326,11 @@ impl<'a> StoreTakeover<'a> {
         if !self.has_last_word() {
             bail!(self.objection());
         }
-        let first = self.related_first(replaced).filter(|_| self.has_challenged_first);
-        if let Some(OwnerFile { cluster, challenger: None, .. }) = first.cloned() {
-            // Release 0.3.0 answers in this way. The link keeps its answer for the next attempt.
-            self.chain.append(&*store, &Link::Answer { cluster: cluster.clone() }).await?;
-            bail!(Objection::Runs(cluster));
+        if let Some(first) = self.related_first(replaced).filter(|_| self.may_ignore_challenge())
+            && !self.accepts_data_loss()
+            && self.takeover.consent != TakeoverConsent::Replaces(first.cluster.clone())
+        {
+            bail!(Objection::TooOld(first.cluster.clone()));
         }
         let (silence, is_gone) = try_join(self.ask_old_nodes(&store, replaced), self.compare_source(&store)).await?;
         if is_gone {
@@ -406,7 +397,7 @@ impl<'a> StoreTakeover<'a> {
         }
         let is_new = self.chain.first.is_none();
         let replaces_first = self.related_first(&replaced).is_some();
-        let own = OwnerFile { cluster, replaced, challenger: None };
+        let own = OwnerFile { cluster, replaced };
         let first = async {
             if replaces_first {
                 overwrite_first(&*store, &own).await;

@@ -1,9 +1,10 @@
 //! The ids of notifications after a restore.
 
+use quorate_statemachine::replay;
 use quorate_proto::shard::Notification;
 use quorate_proto::{FeatureLevels, RunId, codec};
 use quorate_statemachine::shard::keys::Key;
-use quorate_statemachine::shard::{outbox, raise_feature_level};
+use quorate_statemachine::shard::{outbox};
 use quorate_statemachine::store::{MemoryStore, Store as _};
 
 use super::*;
@@ -27,10 +28,10 @@ fn id(store: &MemoryStore, sequence: u64, run: u8) -> String {
 #[test]
 fn a_notification_of_an_earlier_release_keeps_its_id() {
     let mut store = MemoryStore::default();
-    raise_feature_level(&mut store, 3).unwrap();
+    replay::raise_shard(&mut store, 3).unwrap();
     store.put(Key::OutboxNext.encode(), codec::encode(&5u64));
     assert_eq!([id(&store, 4, 1), id(&store, 5, 1)], ["n_0_4", "n_0_5"], "an older node may send them, too");
-    raise_feature_level(&mut store, FeatureLevels::NOTIFICATION_DIGESTS).unwrap();
+    replay::raise_shard(&mut store, replay::NOTIFICATION_DIGESTS.level()).unwrap();
     assert_eq!(id(&store, 4, 1), "n_0_4");
     assert!(id(&store, 5, 1).starts_with("n_0_5_"));
     assert_ne!(id(&store, 5, 1), id(&store, 5, 2));

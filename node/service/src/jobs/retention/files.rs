@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::time::Timestamp;
+use quorate_proto::ask::{self, Ask, Typed, for_reader};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{FileId, Query, QueryAnswer};
 use quorate_statemachine::shard::file_retention as rows;
@@ -51,11 +52,8 @@ impl Retention {
         for files in files.chunks(ITEMS_MAX) {
             let mut unused: BTreeSet<FileId> = files.iter().copied().collect();
             for group in self.api.all_shards().await.map_err(|refusal| refusal.message)? {
-                let query = Query::FilesInUse { files: unused.iter().copied().collect() };
-                let answer = self.api.query(group, query).await.map_err(|refusal| refusal.message)?;
-                let QueryAnswer::FilesInUse(used) = answer else {
-                    return Err("unexpected answer of a shard".to_owned());
-                };
+                let query = ask::FilesInUse { files: unused.iter().copied().collect() };
+                let used = self.api.query(group, query).await.map_err(|refusal| refusal.message)?;
                 unused.retain(|file| !used.contains(file));
             }
             let mut by_shard: BTreeMap<u16, Vec<FileId>> = BTreeMap::new();

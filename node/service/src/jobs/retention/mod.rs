@@ -25,7 +25,7 @@ use quorate_statemachine::layout::Layout;
 use quorate_statemachine::shard::homes::freed_requests;
 use quorate_statemachine::shard::retention as rows;
 use quorate_statemachine::shard::rows::DeletedRun;
-use quorate_statemachine::shard::tools::backfill;
+use quorate_statemachine::replay::backfill;
 use quorate_statemachine::store::Fatal;
 
 use super::settings::ARCHIVE;
@@ -74,11 +74,9 @@ pub struct Deletion<'a> {
     pub cursors: FileCursors,
 }
 
-// Before that level, nodes do not know each other's rules, and a shard does not remember deleted files.
 impl Job for Deletion<'_> {
     const NAME: &'static str = "retention";
     const SCOPE: JobScope = JobScope::LedShards;
-    const LEVEL: u32 = FeatureLevels::AGREED_RETENTION;
     const INTERVAL: Duration = Duration::from_secs(10);
 
     fn round_limit(&self) -> Duration {
@@ -100,7 +98,8 @@ impl Retention {
         // Also during a pause: these runs are gone for clients already, and an operator may have erased them.
         self.finish_deletions(shard).await?;
         let state = self.state(shard).await?;
-        if !self.knows_unsettled_calls(shard, &state).await? {
+        // Until then, the shard does not know which old runs have unsettled calls.
+        if backfill::is_running(&state).map_err(text)? {
             return Ok(false);
         }
         let Some(rules) = self.rules_at(state.at).await? else { return Ok(false) };
@@ -138,15 +137,6 @@ impl Retention {
             }
         }
         Ok(more)
-    }
-
-    /// A shard learns of a new feature level with its next entry. A quiet one gets it here, and then searches its old calls.
-    async fn knows_unsettled_calls(&self, shard: u16, state: &GroupState) -> Result<bool, String> {
-        if self.api.check_level(FeatureLevels::OUTCOMES).is_ok() && backfill::needs_entry(state).map_err(text)? {
-            self.propose(shard, ShardCommand::Tick { run: None }).await?;
-            return Ok(false);
-        }
-        Ok(!backfill::is_running(state).map_err(text)?)
     }
 
     /// The rules of the cluster. `None` if nothing may be deleted because it is old at the time `at`.

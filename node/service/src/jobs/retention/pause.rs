@@ -80,11 +80,7 @@ fn find_problems(
     // A replica that cannot be read is another problem.
     let mut problems =
         groups.local_state(GroupId::Catalog).ok().and_then(|state| of_catalog(state).ok()).unwrap_or_default();
-    let repair = if groups.feature_level() >= FeatureLevels::AGREED_RETENTION {
-        "Its leader sets it back. If this takes more than a minute, run: quorate retention resume"
-    } else {
-        "Its leader sets it back once the cluster uses feature level 2."
-    };
+    let repair = "Its leader sets it back. If this takes more than a minute, run: quorate retention resume";
     problems.extend(clocks_ahead(groups, clock).into_iter().map(|(group, at)| {
         let name = match group {
             GroupId::Catalog => "the catalog group".to_owned(),

@@ -93,7 +93,7 @@ impl RetentionWatch {
         let known = self.anchor.filter(|anchor| anchor.confirmed == row.confirmed);
         let anchor =
             *self.anchor.insert(known.unwrap_or_else(|| ConfirmedTimeAnchor::new(row.confirmed, now, uptime_ms)));
-        if self.groups.feature_level() < FeatureLevels::AGREED_RETENTION || self.groups.is_refused() {
+        if self.groups.is_refused() {
             return Ok(());
         }
         // A node that ignores a step of its system clock does not know the time.

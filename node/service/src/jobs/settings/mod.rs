@@ -187,7 +187,7 @@ impl SettingsWatch {
 
     async fn compare(&self) -> Result<(), String> {
         let Some(report) = self.report() else { return Ok(()) };
-        if self.groups.feature_level() < FeatureLevels::COMPARED_SETTINGS || self.groups.is_refused() {
+        if self.groups.is_refused() {
             self.state().differences.clear();
             return Ok(());
         }

@@ -1,5 +1,6 @@
 //! A new or changed limit takes in the calls that the cluster still has.
 
+use quorate_statemachine::replay;
 use std::sync::atomic::Ordering::Relaxed;
 
 use quorate_proto::counters::CounterCommand;
@@ -131,19 +132,22 @@ fn actions_wait_until_the_job_has_taken_in_all_pages_and_late_commands_change_no
 #[test]
 fn an_upgrade_gives_paid_invoices_their_second_form_and_stops_no_payment() {
     let server = TestServer::new();
-    server.groups.set_feature_level(FeatureLevels::MONEY - 1);
+    server.groups.set_feature_level(replay::MONEY.level() - 1);
     let mut company = Company::new(
         &server,
         &format!("approval: ok, approval_if: {{ /amount: {{ above: 100 }} }}, limits: {{ {ONCE} }}"),
     );
     assert_eq!(company.pay(&invoice(1, "R/27/001")), BEGINS);
-    server.groups.set_feature_level(FeatureLevels::MONEY);
+    server.groups.set_feature_level(FeatureLevels::SERVED.oldest);
+    for shard in server.groups.shards().groups() {
+        wait(server.groups.propose(shard, Command::Shard(ShardCommand::Tick { run: None }))).unwrap().unwrap();
+    }
     settle_all(&server);
     settle_all(&server);
     let shards = server.groups.shards().groups().map(|shard| server.groups.store(shard));
     let counters =
         shards.map(|store| store.rows().filter(|(key, _)| key.windows(7).any(|part| part == b"grouped")).count());
-    assert!(counters.sum::<usize>() > 0, "an idle shard takes part, too");
+    assert!(counters.sum::<usize>() > 0);
     assert_has(&company.pay(&invoice(1, "R/27/1")), REPEATED);
     assert_eq!(company.pay(&invoice(1, "R/27/2")), BEGINS);
 }

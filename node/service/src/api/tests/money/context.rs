@@ -1,5 +1,6 @@
 //! What an approval knows around its actions: the tool's definition, names, and refused calls.
 
+use quorate_statemachine::replay;
 use quorate_model::view::actions::ObjectionKind;
 use quorate_proto::FeatureLevels;
 use quorate_proto::money::Money;
@@ -14,7 +15,7 @@ use crate::api::tests::tool_calls::refusal;
 #[test]
 fn the_first_definition_masks_secrets_and_judges_corrections() {
     let server = TestServer::new();
-    server.groups.set_feature_level(FeatureLevels::QUESTIONS);
+    server.groups.set_feature_level(replay::QUESTIONS.level());
     let run = Company::new(&server, &format!("{CENTS}, {TIERS}, correctable: [/pin, /days, /speed]")).start();
     let schema = r#"{"pin":{"format":"password"},"days":{"type":"integer","minimum":1,"maximum":9},"speed":{"enum":["slow","fast"]}}"#;
     let call = r#"{"amount":48000,"currency":"eur","pin":"hunter2","days":3,"speed":"slow"}"#;

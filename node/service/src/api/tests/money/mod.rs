@@ -131,9 +131,6 @@ impl<G: TestGroups> Refund<'_, G> {
 }
 
 pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
-    if server.groups.feature_level() < FeatureLevels::MONEY {
-        return;
-    }
     let mut company = Company::new(server, &with_limits("invoice: { once_for: /invoice }"));
     assert_eq!(company.pay(&invoice(48, "R/27/001")), BEGINS);
     let month = "month: { at_most: { EUR: 50 }, per: month, zone: Asia/Tokyo, when_full: refuse }";
@@ -146,9 +143,6 @@ pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
 
 /// A shard that has got a new limit before the others.
 pub(super) fn write_recount<G: TestGroups>(server: &TestServer<G>) {
-    if server.groups.feature_level() < FeatureLevels::MONEY {
-        return;
-    }
     let rules =
         read_bindings_of(PROCESS, &bindings(&with_limits("invoice: { once_for: /invoice }"))).unwrap().bindings.rules;
     let install = InstallRules { org: "demo".to_owned(), process: "policy".to_owned(), number: 1, rules };

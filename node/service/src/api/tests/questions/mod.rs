@@ -22,12 +22,7 @@ use super::server::{TestGroups, TestServer, caller, wait};
 
 /// One stopped call is allowed, and one is made by hand.
 pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
-    if server.groups.feature_level() < FeatureLevels::QUESTIONS {
-        return;
-    }
-    if server.groups.feature_level() >= FeatureLevels::EFFECTS {
         effects::write_samples(server);
-    }
     let limits = ONCE.replace("/invoice", "/invoice, allowed_by: group:g_ops");
     let mut payouts = Payouts::new(server, &format!("valid_for: 7d, {limits}")).after(100);
     payouts.pay(r#""amount":1,"invoice":6"#);
@@ -40,9 +35,6 @@ pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
 
 /// A leader sends such a row on at once, so an entry stands in for a write whose counter does not answer.
 pub(super) fn write_late_use<G: TestGroups>(server: &TestServer<G>, run: &str) {
-    if server.groups.feature_level() < FeatureLevels::QUESTIONS {
-        return;
-    }
     let [org, process, limit] = ["demo", "refund", "invoice"].map(str::to_owned);
     let counter = CounterId { org, process, limit, currency: String::new(), values: [6; 16] };
     let (id, run) = (UseId { counter, call: [7; 16] }, run.parse().unwrap());

@@ -5,7 +5,7 @@ use quorate_proto::question::{Answer, QuestionKind};
 use crate::shard::questions::table::Check;
 
 /// Returns the checks for an answer, or `None` if it is not possible. `waits_for_owner`: a person got a restore note for this step.
-pub(crate) fn checks(
+pub(crate) fn before_answer(
     question: &[QuestionKind],
     answer: Answer,
     is_item: bool,

@@ -1,11 +1,11 @@
-//! Adds the [terms](super::search_terms) of feature level 2 to the runs that a shard had before that level.
+//! Adds the [terms](crate::shard::search_terms) of feature level 2 to the runs that a shard had before that level.
 //!
 //! The row [`Key::Reindex`] exists until all runs have them. Until then the shard needs ticks, and each does a part.
 
 use quorate_proto::{FeatureLevels, RunsKey, codec};
 
-use super::{list, search_index};
 use crate::digest::key_after;
+use crate::shard::lists::{list, search_index};
 use crate::shard::run::head::Head;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
@@ -17,7 +17,7 @@ const BYTES_PER_TICK: u64 = 1 << 20;
 
 /// Call it when the shard gets the level.
 pub(crate) fn start(store: &mut dyn Store) -> Result<(), Fatal> {
-    if has_runs(store)? {
+    if !store.scan(Tag::Head.all(), false, 1)?.is_empty() {
         store.put(Key::Reindex.encode(), Tag::Head.all().start);
     }
     Ok(())
@@ -47,18 +47,4 @@ pub(crate) fn advance(store: &mut dyn Store) -> Result<bool, Fatal> {
 
 pub fn is_running(store: &dyn Read) -> Result<bool, Fatal> {
     Ok(store.get(&Key::Reindex.encode())?.is_some())
-}
-
-/// Whether all runs have their terms.
-pub fn is_complete(store: &dyn Read) -> Result<bool, Fatal> {
-    Ok(read::feature_level(store)? >= FeatureLevels::SEARCH_TERMS && !is_running(store)?)
-}
-
-/// Whether the shard has runs, but no entry of the level yet.
-pub fn needs_entry(store: &dyn Read) -> Result<bool, Fatal> {
-    Ok(read::feature_level(store)? < FeatureLevels::SEARCH_TERMS && has_runs(store)?)
-}
-
-fn has_runs(store: &dyn Read) -> Result<bool, Fatal> {
-    Ok(!store.scan(Tag::Head.all(), false, 1)?.is_empty())
 }

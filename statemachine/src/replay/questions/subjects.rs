@@ -5,6 +5,7 @@ use quorate_proto::FeatureLevels;
 use quorate_proto::question::{Breach, Question, StopCause};
 
 use super::notes;
+use crate::replay;
 use crate::shard::actions::plan::Plan;
 use crate::shard::questions::waivers::{self, Granted, Waiver};
 use crate::shard::run::advance::position;
@@ -19,7 +20,7 @@ const SKIP: &str = "skip ";
 
 pub(crate) fn ask(change: &mut Change, step: StepIndex, question: &Question) -> Result<(), Fatal> {
     let note = if let Question::UnknownCall { call, tool } = question
-        && read::feature_level(change.store)? < FeatureLevels::OUTCOMES
+        && !replay::OUTCOMES.applies(change.store)?
     {
         notes::unknown_call_at_level_4(change.head.run, &change.process().steps[step].id, *call, tool)
     } else {
@@ -108,7 +109,7 @@ pub(crate) fn grant(change: &mut Change, waivers: &[Waiver], person: &str) -> Re
 
 /// Withdraws the open subjects before a skip. Otherwise its return would answer them with yes, also for the later actions.
 pub(crate) fn withdraw(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
-    if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
+    if !replay::QUESTIONS.applies(change.store)? {
         let mut plan = Plan::of(Facts::of(change))?;
         let subjects = open(&plan, &change.head.steps[step]);
         plan.questions.retain(|subject, _| !subjects.contains(subject));
@@ -125,7 +126,7 @@ pub(crate) fn granted(facts: Facts<'_>, plan: &Plan, step: StepIndex) -> Result<
     };
     let mut all: Vec<_> =
         plan.allowed_by.iter().filter_map(|(subject, by)| granted(subject, vec![by.clone()])).collect();
-    if !plan.questions.is_empty() && read::feature_level(facts.store())? < FeatureLevels::QUESTIONS {
+    if !plan.questions.is_empty() && !replay::QUESTIONS.applies(facts.store())? {
         let returned = state.handoff.returned.map(|place| place.revision);
         let answered = plan.questions.iter().filter(|(_, asked)| Some(**asked) < returned);
         let answered = answered.filter_map(|(subject, _)| granted(subject, Vec::new()));

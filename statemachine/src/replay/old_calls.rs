@@ -10,9 +10,9 @@ use quorate_proto::codec;
 use quorate_proto::views::RecordedRule;
 use quorate_views::Lenient;
 
-use super::consents::{Consents, named_approvals};
-use super::entries::{self, NewEntry};
-use super::tool_event;
+use crate::shard::call_index::consents::{Consents, named_approvals};
+use crate::shard::call_index::entries::{self, NewEntry};
+use crate::shard::call_index::tool_event;
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::event::{Event, Record, ToolEvent};
 use crate::shard::tools::Calls;

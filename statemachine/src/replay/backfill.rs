@@ -7,16 +7,16 @@ use agentprocess::time::Timestamp;
 use quorate_proto::tools::CallOutcome;
 use quorate_proto::{FeatureLevels, RunId, codec};
 
-use super::{Calls, unsettled};
+use super::old_calls;
 use crate::digest::key_after;
 use crate::key_bytes::range;
-use crate::shard::call_index::old_calls;
 use crate::shard::people::reminders;
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::head::Head;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
+use crate::shard::tools::{Calls, unsettled};
 use crate::store::{Fatal, Read, Store};
 
 /// A tick stops after the step that brings it to this many calls, so that it does not block the shard.
@@ -102,11 +102,6 @@ fn index_step(
 
 pub fn is_running(store: &dyn Read) -> Result<bool, Fatal> {
     Ok(store.get(&Key::CallBackfill.encode())?.is_some())
-}
-
-/// Whether the shard may have calls, but no entry of the level yet.
-pub fn needs_entry(store: &dyn Read) -> Result<bool, Fatal> {
-    Ok(read::feature_level(store)? < FeatureLevels::OUTCOMES && may_have_calls(store)?)
 }
 
 /// Rules can have refused a call.
