@@ -1,4 +1,4 @@
-//! Calls that an agent proposes, a person approves, and a later step makes (ACTIONS). Since feature level 5.
+//! Calls that an agent proposes, a person approves, and a later step makes (ACTIONS).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +38,7 @@ pub struct ActionRule {
     pub receipt: bool,
     /// The limits across runs, by name.
     pub limits: BTreeMap<String, Limit>,
-    /// A call must begin within this time after its approval. Since feature level 6, and stored with its
+    /// A call must begin within this time after its approval. It is stored with its
     /// [`ToolRule`](crate::tools::ToolRule), like the fields below.
     #[serde(skip)]
     pub valid_for: Option<Span>,
@@ -244,7 +244,7 @@ pub struct Show {
     pub currency: Option<String>,
     /// Whether the amount is in cents, or the like.
     pub minor_units: bool,
-    /// The kind of the value. Since feature level 6, and stored with its [`ToolRule`](crate::tools::ToolRule), like the next field.
+    /// The kind of the value. It is stored with its [`ToolRule`](crate::tools::ToolRule), like the next field.
     #[serde(skip)]
     pub kind: Option<ValueKind>,
     #[serde(skip)]

@@ -1,4 +1,4 @@
-//! Agent keys: credentials that an operator creates for programs. Since feature level 3.
+//! Agent keys: credentials that an operator creates for programs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ pub const TOKEN_PREFIX: &str = "quorate_key_";
 /// The identity id of a key is this and its name.
 pub const IDENTITY_PREFIX: &str = "key:";
 
-/// A marker in place of a step id, meaning that the key starts runs of the process. No step can have this id. Since feature level 4.
+/// A marker in place of a step id, meaning that the key starts runs of the process. No step can have this id.
 pub const START: &str = "+start";
 
 /// An agent key without its secret.
@@ -26,7 +26,7 @@ pub struct AgentKey {
     /// The only processes that it works on, each with its only steps. Empty means all, in both places.
     pub processes: BTreeMap<String, BTreeSet<String>>,
     /// This and the fields below become [`Grant`]s.
-    /// Since feature level 4, a space and the person's other name can follow.
+    /// A space and the person's other name can follow.
     pub acts_for: Option<String>,
     pub publishes: BTreeSet<String>,
     pub cluster_status: bool,

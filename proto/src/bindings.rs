@@ -1,4 +1,4 @@
-//! What an organization adds to a process besides its roles (BINDINGS). Since feature level 3.
+//! What an organization adds to a process besides its roles (BINDINGS).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use crate::views::FourEyesRule;
 
 /// Separates the inputs of a key with several, and the pointers to them. No name or pointer of a bindings file has it.
 pub const KEY_SEPARATOR: char = '\n';
-/// An input of a schedule that is a mapping with only this field takes the scheduled time. Since feature level 4.
+/// An input of a schedule that is a mapping with only this field takes the scheduled time.
 pub const SCHEDULED: &str = "$scheduled";
 
 /// The bindings of a process, for all its versions. The default changes nothing.
@@ -38,7 +38,7 @@ pub struct RunRules {
     /// Who may not decide a work item, by its step id (FOUR-EYES).
     pub four_eyes: BTreeMap<String, Exclusion>,
     pub controls: Controls,
-    /// Whether nobody alone may take over an approval, or free a call that is done. Since feature level 5, like the fields below.
+    /// Whether nobody alone may take over an approval, or free a call that is done.
     pub second_person: bool,
     /// The only tools that get the receipt of a step, by its id.
     pub receipt_tools: BTreeMap<String, BTreeSet<String>>,
@@ -240,10 +240,12 @@ pub enum Signature {
     /// A signature of the Standard Webhooks specification.
     Standard,
     /// `header` has the HMAC-SHA256 of the body. `id` finds the delivery id: a header's name, or a JSON pointer.
-    Hmac { header: String, id: String },
-    /// The name of a known sender. Since feature level 4.
+    Hmac {
+        header: String,
+        id: String,
+    },
+    /// The name of a known sender.
     Preset(String),
-    /// Since feature level 4.
     Scheme(Box<Scheme>),
 }
 

@@ -1,4 +1,4 @@
-//! Periods of the calendar, such as a month in Berlin. Since feature level 6.
+//! Periods of the calendar, such as a month in Berlin.
 
 use agentprocess::time::{Span, Timestamp};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! The list of the writing calls of all runs. Since feature level 5.
+//! The list of the writing calls of all runs.
 
 use std::cmp::{Ordering, Reverse};
 
@@ -72,7 +72,7 @@ pub enum CallFacet {
     /// The calls approved by the person with this identity id.
     Approver(String),
     Outcome(ListedOutcome),
-    /// A word of its arguments. Since feature level 6.
+    /// A word of its arguments.
     Term(String),
 }
 

@@ -91,8 +91,11 @@ pub enum CatalogCommand {
         groups: BTreeSet<String>,
         choices: Option<NoticeChoices>,
     },
-    /// Stores the retention rules in the settings of a node. Since feature level 2, like all commands below.
-    ReportRetention { node: u64, rules: Rules },
+    /// Stores the retention rules in the settings of a node.
+    ReportRetention {
+        node: u64,
+        rules: Rules,
+    },
     /// Confirms the time, or pauses deletion after a jump of the clock. Does nothing while deletion is paused.
     CheckClock {
         /// The confirmed time that the proposer has compared its clock with. If it has changed, the command does nothing.
@@ -125,7 +128,9 @@ pub enum CatalogCommand {
         reason: String,
     },
     /// Sets the catalog's clock back, but not to a time before that of this entry.
-    ResetClock { to: Timestamp },
+    ResetClock {
+        to: Timestamp,
+    },
     /// Stores the name and address by which a person is shown. What is `None` stays as it is.
     NamePerson {
         org: String,
@@ -134,8 +139,11 @@ pub enum CatalogCommand {
         name: Option<String>,
         address: Option<String>,
     },
-    /// Records a step of a move of request ids, unless another node was faster. Since feature level 2.
-    MoveHomes { before: HomeMove, after: HomeMove },
+    /// Records a step of a move of request ids, unless another node was faster.
+    MoveHomes {
+        before: HomeMove,
+        after: HomeMove,
+    },
     /// Retires one version of a process, or restores it (VERSIONS).
     RetireVersion {
         org: String,
@@ -154,45 +162,106 @@ pub enum CatalogCommand {
         person: Assigned,
         absence: Option<Absence>,
     },
-    /// Changes nothing. Within [`Self::Once`], it reserves the id of a change that then writes to shards. Since feature level 3.
+    /// Changes nothing. Within [`Self::Once`], it reserves the id of a change that then writes to shards.
     ReserveChange,
-    /// Stores what a node has to compare with the others. Since feature level 3.
-    ReportSettings { node: u64, report: SettingsReport },
-    /// Replaces the bindings of a process, and can publish a version with them. Since feature level 3.
+    /// Stores what a node has to compare with the others.
+    ReportSettings {
+        node: u64,
+        report: SettingsReport,
+    },
+    /// Replaces the bindings of a process, and can publish a version with them.
     SetBindings(Box<SetBindings>),
-    /// Takes over the rules of a shard that is ahead of the catalog after a recovery. Since feature level 3.
+    /// Takes over the rules of a shard that is ahead of the catalog after a recovery.
     AdoptRules(Box<InstallRules>),
-    /// Since feature level 3.
-    Schedule { id: Box<ScheduleId>, command: ScheduleCommand },
-    /// Stores an agent key with the SHA-256 hash of its text. Since feature level 3, like the next two.
-    CreateAgentKey { org: String, by: String, key: Box<AgentKey>, hash: [u8; 32] },
+    Schedule {
+        id: Box<ScheduleId>,
+        command: ScheduleCommand,
+    },
+    /// Stores an agent key with the SHA-256 hash of its text.
+    CreateAgentKey {
+        org: String,
+        by: String,
+        key: Box<AgentKey>,
+        hash: [u8; 32],
+    },
     /// Deletes the agent key with this id.
-    RevokeAgentKey { org: String, by: String, key: String },
+    RevokeAgentKey {
+        org: String,
+        by: String,
+        key: String,
+    },
     /// Records that the agent keys with these ids were used just now.
-    RecordKeyUse { keys: BTreeSet<String> },
+    RecordKeyUse {
+        keys: BTreeSet<String>,
+    },
     /// Stores a change of a protected process, and replies [`CatalogReply::Done`]. Makes it instead if another person has proposed the
-    /// same, and one of the two is an owner. Since feature level 4.
-    ProposeBindings { set: Box<SetBindings>, is_owner: bool },
-    /// Only adds an entry to the audit log. `process` can be empty. Since feature level 4, like the next one.
-    Note { org: String, by: String, process: String, note: Box<AuditNote> },
+    /// same, and one of the two is an owner.
+    ProposeBindings {
+        set: Box<SetBindings>,
+        is_owner: bool,
+    },
+    /// Only adds an entry to the audit log. `process` can be empty.
+    Note {
+        org: String,
+        by: String,
+        process: String,
+        note: Box<AuditNote>,
+    },
     /// Ends the sessions that the person with this identity id has now.
-    EndSessions { org: String, by: String, person: String },
-    /// Marks items in the list of what a restore has undone as skipped, and moves their schedules on. Since feature level 4.
-    SkipUndone { org: String, by: String, items: BTreeSet<u32> },
-    /// Stores the `PROCESS.md` that a person hands to those who may publish it, or removes it. Since feature level 4.
-    Suggest { org: String, process: String, by: String, source: Option<String> },
-    /// Remembers whether the person with this identity id is an auditor. Since feature level 5.
-    MarkAuditor { org: String, id: String, is_auditor: bool },
-    /// An owner accepts the counters of a process after a restore. Since feature level 5.
-    ConfirmLimits { org: String, process: String, by: String },
-    /// Pauses or resumes writes. Since feature level 5.
-    ChangePauses { org: String, by: String, change: Box<crate::pauses::PauseChange> },
-    /// Changes what the cluster remembers of its stores. `org` is empty if a node does that. Since feature level 6.
-    ChangeStores { org: String, by: String, change: Box<crate::codec::Named<crate::stores::StoreChange>> },
-    /// [`Self::ImportDraft`] with the bindings that the draft is published with. Since feature level 6, like the next one.
-    ImportWithBindings { draft: Box<ImportDraft>, bindings: DraftBindings },
+    EndSessions {
+        org: String,
+        by: String,
+        person: String,
+    },
+    /// Marks items in the list of what a restore has undone as skipped, and moves their schedules on.
+    SkipUndone {
+        org: String,
+        by: String,
+        items: BTreeSet<u32>,
+    },
+    /// Stores the `PROCESS.md` that a person hands to those who may publish it, or removes it.
+    Suggest {
+        org: String,
+        process: String,
+        by: String,
+        source: Option<String>,
+    },
+    /// Remembers whether the person with this identity id is an auditor.
+    MarkAuditor {
+        org: String,
+        id: String,
+        is_auditor: bool,
+    },
+    /// An owner accepts the counters of a process after a restore.
+    ConfirmLimits {
+        org: String,
+        process: String,
+        by: String,
+    },
+    /// Pauses or resumes writes.
+    ChangePauses {
+        org: String,
+        by: String,
+        change: Box<crate::pauses::PauseChange>,
+    },
+    /// Changes what the cluster remembers of its stores. `org` is empty if a node does that.
+    ChangeStores {
+        org: String,
+        by: String,
+        change: Box<crate::codec::Named<crate::stores::StoreChange>>,
+    },
+    /// [`Self::ImportDraft`] with the bindings that the draft is published with.
+    ImportWithBindings {
+        draft: Box<ImportDraft>,
+        bindings: DraftBindings,
+    },
     /// [`Self::Suggest`] with the bindings that belong to the text.
-    SuggestWithBindings { org: String, process: String, by: String, suggested: Box<SuggestedFiles> },
+    SuggestWithBindings {
+        org: String,
+        process: String,
+        by: String,
+        suggested: Box<SuggestedFiles>,
+    },
 }
 
 /// An act that leaves no other trace.
@@ -332,8 +401,7 @@ pub enum NodeCommand {
     },
     /// Adds the public key with which a node proves its number. It never changes.
     SetKey { node: u64, key: [u8; 32] },
-    /// Like `Remove`, and the node does not join again by itself (`cluster.rejoin`). It may have been removed already. Since
-    /// feature level 3.
+    /// Like `Remove`, and the node does not join again by itself (`cluster.rejoin`). It may have been removed already.
     RemoveFinally { node: u64 },
 }
 

@@ -1,4 +1,4 @@
-//! Conditions on the arguments of calls (ACTIONS). Since feature level 5.
+//! Conditions on the arguments of calls (ACTIONS).
 
 use agentprocess::json::{Object, Value};
 use serde::{Deserialize, Serialize};

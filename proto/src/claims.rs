@@ -1,4 +1,4 @@
-//! What the holder of a claim says besides its result (CLAIM-GIVE-BACK). Since feature level 3.
+//! What the holder of a claim says besides its result (CLAIM-GIVE-BACK).
 
 use agentprocess::time::{Span, Timestamp};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! What people write to each other about a run (RUN-COMMENT). Since feature level 4.
+//! What people write to each other about a run (RUN-COMMENT).
 
 use serde::{Deserialize, Serialize};
 

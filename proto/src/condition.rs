@@ -1,4 +1,4 @@
-//! Comparisons of run data with fixed values. Numbers are exact. Since feature level 4.
+//! Comparisons of run data with fixed values. Numbers are exact.
 
 use std::fmt;
 
@@ -32,7 +32,7 @@ pub enum Relation {
     Equals,
     NotEquals,
     OneOf,
-    /// Whether the value exists, compared with `true` or `false`. Null counts as missing. Since feature level 5, like the next one.
+    /// Whether the value exists, compared with `true` or `false`. Null counts as missing.
     Exists,
     /// A part of a text, or an element of a list.
     Contains,

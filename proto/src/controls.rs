@@ -1,4 +1,4 @@
-//! The rules that keep runs from getting around an approval (GATES). Since feature level 4.
+//! The rules that keep runs from getting around an approval (GATES).
 
 use std::collections::{BTreeMap, BTreeSet};
 

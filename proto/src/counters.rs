@@ -1,4 +1,4 @@
-//! What nodes tell and ask the shards about the counters of [limits](crate::limits). Since feature level 5.
+//! What nodes tell and ask the shards about the counters of [limits](crate::limits).
 
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +15,7 @@ pub enum CounterCommand {
     Reserve(Reserve),
     /// Ends these reservations, unless a later claim has them now. Each command also deletes some uses whose period is over.
     Resolve(Vec<(UseId, Hold, Fate)>),
-    /// Adds a use, whether or not the counter has room. Since feature level 6, like the next two.
+    /// Adds a use, whether or not the counter has room.
     Count(Named<LateUse>),
     /// Tells the shard of their runs that the counters have these late uses.
     Counted(Vec<UseId>),
@@ -32,7 +32,7 @@ pub enum CounterQuery {
         process: String,
         limits: Vec<String>,
     },
-    /// The first uses that this shard still has to send to their counters. Since feature level 6, like those below.
+    /// The first uses that this shard still has to send to their counters.
     Late,
     Recount(Named<RecountQuery>),
     /// What the actions of these open approvals would add to their counters.

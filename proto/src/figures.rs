@@ -1,4 +1,4 @@
-//! The counters behind the figures of a process (`docs/contributors/adr/figures.md`). Since feature level 2.
+//! The counters behind the figures of a process (`docs/contributors/adr/figures.md`).
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ pub enum Counter {
     Duration(u16),
     /// A counter of the step at this position.
     Step(u32, StepCounter),
-    /// Runs in which a call or a proposal was refused. Since feature level 5.
+    /// Runs in which a call or a proposal was refused.
     RefusedCall,
 }
 
@@ -52,7 +52,7 @@ pub enum StepCounter {
         verdict: CheckVerdict,
         threshold: u8,
     },
-    /// What agents have reported. Since feature level 4, like the counters below.
+    /// What agents have reported.
     InputTokens,
     OutputTokens,
     /// The cost, in millionths of the organization's currency.
@@ -154,7 +154,7 @@ pub fn day_of(at: Timestamp) -> Timestamp {
     Timestamp(at.0.saturating_sub(at.0.rem_euclid(DAY_MS)))
 }
 
-/// The time zone of an organization's figures: from which time on it is how many seconds ahead of UTC. Since feature level 4.
+/// The time zone of an organization's figures: from which time on it is how many seconds ahead of UTC.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Days(pub Vec<(Timestamp, i32)>);
 
@@ -251,7 +251,7 @@ impl FigureCounts {
     }
 }
 
-/// The counters and the open work of several versions, in one shard or in several. Since feature level 3.
+/// The counters and the open work of several versions, in one shard or in several.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProcessCounts {
     pub versions: BTreeMap<u32, FigureCounts>,
@@ -293,7 +293,7 @@ impl ProcessCounts {
     }
 }
 
-/// Selects the runs behind a figure. Since feature level 3.
+/// Selects the runs behind a figure.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FigureFilter {
     /// Inclusive ranges of counters by version, since a step can move. A run must add to a counter in one range of its version.

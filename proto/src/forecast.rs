@@ -1,4 +1,4 @@
-//! What the limits know about actions that wait for an approval. Since feature level 6.
+//! What the limits know about actions that wait for an approval.
 
 use agentprocess::time::Timestamp;
 use serde::{Deserialize, Serialize};

@@ -35,9 +35,9 @@ pub enum Grant<'a> {
     Held,
     /// The request comes from a page or a command, which can do without the verdicts of blind samples.
     Blind,
-    /// The request comes through the gateway with this identity id, which has shown its own token (GATEWAY). Since feature level 5.
+    /// The request comes through the gateway with this identity id, which has shown its own token (GATEWAY).
     Through(&'a str),
-    /// The request says that its person has seen [this finding](crate::forecast::LimitFinding::seen) of a limit. Since feature level 6.
+    /// The request says that its person has seen [this finding](crate::forecast::LimitFinding::seen) of a limit.
     Saw(&'a str),
 }
 

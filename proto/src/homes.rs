@@ -1,4 +1,4 @@
-//! Messages that move the homes of request ids to added shards (`docs/contributors/adr/request-ids.md`). Since feature level 2.
+//! Messages that move the homes of request ids to added shards (`docs/contributors/adr/request-ids.md`).
 //!
 //! A *layout* says which shard is the home of each id. Its number is the number of shards that it uses. Layout 0 is that of feature
 //! level 1: only the initial shards are homes, and ids that start with a run's id are not special.

@@ -1,4 +1,4 @@
-//! How an inbound webhook verifies and chooses deliveries. Since feature level 4.
+//! How an inbound webhook verifies and chooses deliveries.
 
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +21,7 @@ pub struct InboundOptions {
     pub challenge: Option<String>,
 }
 
-/// Whether deliveries reach live runs or test runs. Since feature level 5.
+/// Whether deliveries reach live runs or test runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InboundModes {
     /// The mode of all deliveries. With `None`, the URL decides.

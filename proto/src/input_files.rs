@@ -1,4 +1,4 @@
-//! The files with which a run starts (FILE-INPUT). Since feature level 3.
+//! The files with which a run starts (FILE-INPUT).
 
 use serde::{Deserialize, Serialize};
 

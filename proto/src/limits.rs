@@ -1,5 +1,4 @@
-//! Limits that count the actions of all runs of a process, and what a call needs from outside its shard before it begins. Since feature
-//! level 5.
+//! Limits that count the actions of all runs of a process, and what a call needs from outside its shard before it begins.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +28,7 @@ pub struct Limit {
     pub unless_approved: bool,
     /// Whether an action waits for room, instead of going to a person.
     pub waits: bool,
-    /// `None`: the escalation group. Since feature level 6, and stored with its [`ToolRule`](crate::tools::ToolRule), like the next field.
+    /// `None`: the escalation group. It is stored with its [`ToolRule`](crate::tools::ToolRule), like the next field.
     #[serde(skip)]
     pub allowed_by: Option<AllowedBy>,
     /// The calendar of the periods. With `None`, the period is a sliding window.
@@ -237,7 +236,7 @@ pub struct Announcement {
 
 impl Announcement {
     /// Lists a call among those of its step, so that another cluster finds it without knowing its arguments. `call` is the name of the
-    /// call's own object. Since feature level 7.
+    /// call's own object.
     pub fn in_step(step: &str, call: &str) -> Self {
         Self { name: format!("{step}/{call}"), number: 0 }
     }
@@ -275,6 +274,6 @@ pub enum Obstacle {
     Announced(Announcement, Option<Timestamp>),
     /// What does not answer, in words for people.
     Unreachable(String),
-    /// This counter of a limit is used up. Since feature level 6.
+    /// This counter of a limit is used up.
     FullCounter(CounterId, Full),
 }

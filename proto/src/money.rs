@@ -20,7 +20,7 @@ const FIELDS_MAX: usize = 200;
 /// Amounts in major units, by the code of their currency in capitals. In a file: `{ EUR: 100, JPY: 15000 }`.
 pub type ByCurrency = BTreeMap<String, Amount>;
 
-/// Where a tool has its amount, its currency and its unit. Since feature level 6.
+/// Where a tool has its amount, its currency and its unit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AmountRule {
     /// A JSON pointer into the arguments. `*` stands for each item of a list.

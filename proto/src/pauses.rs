@@ -1,4 +1,4 @@
-//! Pauses of the calls that may write (WRITE-PAUSE). Since feature level 5.
+//! Pauses of the calls that may write (WRITE-PAUSE).
 
 use std::collections::BTreeSet;
 use std::fmt;

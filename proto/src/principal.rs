@@ -14,7 +14,7 @@ pub enum Principal {
     Identity(String),
     /// The identity id of an agent.
     Agent(String),
-    /// Each agent that comes through the gateway with this identity id, or only this agent or group. Since feature level 5.
+    /// Each agent that comes through the gateway with this identity id, or only this agent or group.
     Through(String, Option<Box<Principal>>),
 }
 

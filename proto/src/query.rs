@@ -186,15 +186,15 @@ pub enum StuckCause {
     Escalated = 1,
     /// Leases ended, or submitted work was refused again and again.
     Failing = 2,
-    /// The person who started the run has asked to stop it. Since feature level 2.
+    /// The person who started the run has asked to stop it.
     StopRequested = 3,
-    /// Agents gave the step back with a pause again and again. Since feature level 3.
+    /// Agents gave the step back with a pause again and again.
     GivenBack = 4,
-    /// The run got an event that no step of its process awaits. Since feature level 3.
+    /// The run got an event that no step of its process awaits.
     UnawaitedEvent = 5,
-    /// Everybody who could give an approval is excluded from it (FOUR-EYES). Since feature level 3.
+    /// Everybody who could give an approval is excluded from it (FOUR-EYES).
     NoApprover = 6,
-    /// An approval that the gate of the step needs does not count (GATES). Since feature level 4.
+    /// An approval that the gate of the step needs does not count (GATES).
     Blocked = 7,
 }
 
@@ -228,13 +228,13 @@ pub enum StuckList {
     },
     /// Open work of a group.
     Group(String),
-    /// Open work of people or groups. Since feature level 2.
+    /// Open work of people or groups.
     Assigned(WorkFilter),
-    /// Work items without a due time that have been open since this time or longer. Since feature level 2.
+    /// Work items without a due time that have been open since this time or longer.
     Undecided {
         since: Timestamp,
     },
-    /// Tool calls that wait for a person, also in runs that have ended. Since feature level 5.
+    /// Tool calls that wait for a person, also in runs that have ended.
     UnsettledCalls {
         process: Option<String>,
     },

@@ -1,4 +1,4 @@
-//! What the server asks people, and what they answer (`docs/contributors/adr/questions.md`). Since feature level 6.
+//! What the server asks people, and what they answer (`docs/contributors/adr/questions.md`).
 //!
 //! These types are stored as [`Named`](crate::codec::Named) values, so each struct and variant can gain optional fields.
 
@@ -37,7 +37,6 @@ pub enum Question {
         schema: String,
         can_skip: bool,
         definition: Option<DefinitionDoubt>,
-        /// Since feature level 7.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         moved: Option<MovedDestination>,
     },

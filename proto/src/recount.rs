@@ -1,4 +1,4 @@
-//! A new or changed limit takes in the calls that the cluster still has. Since feature level 6.
+//! A new or changed limit takes in the calls that the cluster still has.
 
 use std::collections::BTreeMap;
 

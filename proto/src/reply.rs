@@ -37,26 +37,25 @@ pub enum Reply {
     Request(RequestReply),
     /// The reply to an operator who reminds people, for each run.
     Reminded(Vec<RemindedRun>),
-    /// `Claimed` for a step whose lease has ended again and again (LEASE-REPEATED). Since feature level 2.
+    /// `Claimed` for a step whose lease has ended again and again (LEASE-REPEATED).
     ClaimedAgain { revision: RunRevision, claim: Claim, leases_ended: u32 },
-    /// The reply to the node that moves the homes of request ids. Since feature level 2.
+    /// The reply to the node that moves the homes of request ids.
     Leaving(LeavingIds),
-    /// `Claimed` or `ClaimedAgain` for a step that was given back with a pause. Since feature level 3.
+    /// `Claimed` or `ClaimedAgain` for a step that was given back with a pause.
     ClaimedAfterPause { revision: RunRevision, claim: Claim, leases_ended: Option<u32>, pauses: Pauses },
-    /// The reply to a holder that gives its claim back. Since feature level 3.
+    /// The reply to a holder that gives its claim back.
     GivenBack { paused_until: Option<Timestamp> },
-    /// The reply to the report of a holder. Since feature level 3.
+    /// The reply to the report of a holder.
     Reported,
-    /// The reply to an event by key. Since feature level 3.
+    /// The reply to an event by key.
     EventSentTo { run: RunId, consumed_by: Option<String> },
-    /// The holder may call the tool, with this idempotency key. Since feature level 4, like the next one.
+    /// The holder may call the tool, with this idempotency key.
     CallBegun { number: u32, key: String },
     /// The reply to the outcome of a call: whether it has given the step to people.
     CallEnded { is_escalated: bool },
-    /// The reply to a write that has found and claimed a step. Since feature level 4.
+    /// The reply to a write that has found and claimed a step.
     Taken { submitted: Option<RunRevision>, taken: Box<Taken> },
-    /// The holder must not call the tool: the journal row `recorded` has the result of the same call. Since feature level 5, like the
-    /// replies below.
+    /// The holder must not call the tool: the journal row `recorded` has the result of the same call.
     CallRepeated { number: u32, key: String, status: Option<u8>, run: RunId, recorded: u64 },
     /// `CallEnded` with the recorded outcome, which a rule of success may have changed.
     OutcomeRecorded { outcome: CallOutcome, is_escalated: bool },

@@ -78,7 +78,6 @@ pub enum RequestReply {
     /// The reply to a write: the attempt can no longer take effect, because of a refusal or fence. `last` is the shard's last
     /// attempt number.
     Stale { last: u64 },
-    /// The reply to `Reserve`, `Release` and a write at home: ask the shard `home` instead, after it has received `holder`. Since feature
-    /// level 2.
+    /// The reply to `Reserve`, `Release` and a write at home: ask the shard `home` instead, after it has received `holder`.
     Moved { home: u16, holder: Option<IdHolder> },
 }

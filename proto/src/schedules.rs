@@ -1,4 +1,4 @@
-//! The progress of schedules, which the catalog stores. Since feature level 3.
+//! The progress of schedules, which the catalog stores.
 
 use agentprocess::time::Timestamp;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! What the owner of a rule says about the view of its calls. Since feature level 6.
+//! What the owner of a rule says about the view of its calls.
 
 use agentprocess::json::{Object, Value};
 use serde::{Deserialize, Serialize};

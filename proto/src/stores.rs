@@ -17,7 +17,7 @@ pub struct History {
     pub replaced: BTreeSet<String>,
     /// The clusters whose takeover an operator has undone.
     pub undone: BTreeSet<String>,
-    /// Since feature level 7. A restored cluster can find that of an ancestor here.
+    /// A restored cluster can find that of an ancestor here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_refusal: Option<RefusedRelease>,
 }
@@ -62,7 +62,6 @@ pub enum StoreChange {
     UndoTakeover {
         cluster: String,
     },
-    /// Since feature level 7.
     RefuseRelease(RefusedRelease),
 }
 

@@ -1,4 +1,4 @@
-//! Finding and claiming a step in one write (WORK-TAKE). Since feature level 4.
+//! Finding and claiming a step in one write (WORK-TAKE).
 
 use std::collections::BTreeSet;
 

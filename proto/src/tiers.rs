@@ -1,4 +1,4 @@
-//! The approvals of an action's rule, such as finance above €100 and also a director above €10,000. Several since feature level 6.
+//! The approvals of an action's rule, such as finance above €100 and also a director above €10,000.
 
 use agentprocess::json::{Object, Value};
 use serde::{Deserialize, Serialize};

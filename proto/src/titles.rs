@@ -1,4 +1,4 @@
-//! What people call a process and its parts. Since feature level 4.
+//! What people call a process and its parts.
 
 use std::collections::BTreeMap;
 

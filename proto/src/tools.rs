@@ -1,4 +1,4 @@
-//! The calls that agents make of outside tools, and the rules for them (TOOL-JOURNAL, RECEIPT). Since feature level 4.
+//! The calls that agents make of outside tools, and the rules for them (TOOL-JOURNAL, RECEIPT).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -152,7 +152,7 @@ pub struct ToolRule {
     pub effect: EffectRule,
 }
 
-/// What the bindings know and demand of a tool's effect. The default changes nothing. Since feature level 5.
+/// What the bindings know and demand of a tool's effect. The default changes nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EffectRule {
     /// Holds for the result of a call that is done. Its paths are JSON pointers, or [`RESULT_TEXT`].
@@ -341,7 +341,7 @@ pub enum CallOutcome {
     /// The tool has answered with an error. It may have had an effect before.
     Failed,
     Unknown,
-    /// The request has not reached the tool. Since feature level 5.
+    /// The request has not reached the tool.
     NotMade,
 }
 
@@ -363,7 +363,7 @@ pub enum CallEntry {
     End { number: u32, result: CallResult },
     /// Records finished calls that only read.
     Reads(Vec<(ToolCall, CallResult)>),
-    /// `Begin` of an agent that takes a recorded result for an answer. Since feature level 5, like the entries below.
+    /// `Begin` of an agent that takes a recorded result for an answer.
     BeginInTry(ToolCall, Try),
     /// `End` with the exit status, if a program has made the call.
     EndWithStatus { number: u32, result: CallResult, status: Option<u8> },
@@ -377,7 +377,7 @@ pub enum CallEntry {
     BeginAction { action: u32, schema: Option<String> },
     /// An entry that may begin a call, with what its proposer has done for it.
     Cleared(Box<CallEntry>, Box<Clearance>),
-    /// `BeginWithSchema` with the tool's title, description, hint and input schema. Since feature level 6.
+    /// `BeginWithSchema` with the tool's title, description, hint and input schema.
     BeginWithDefinition(ToolCall, Try, String, Object),
 }
 

@@ -1,4 +1,4 @@
-//! Messages of outbound webhooks, and the deliveries that inbound webhooks have received. Since feature level 3.
+//! Messages of outbound webhooks, and the deliveries that inbound webhooks have received.
 
 use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
@@ -32,9 +32,9 @@ pub enum WebhookCommand {
     Retry,
     /// Adds to the latest deliveries. `bound` names all inbound webhooks of the process, so that the shard can forget others.
     Received { delivery: InboundDelivery, bound: Vec<String> },
-    /// Changes the [`DeliveryCounts`]. A repetition counts again. Since feature level 4.
+    /// Changes the [`DeliveryCounts`]. A repetition counts again.
     Count { result: DeliveryResult, count: u32 },
-    /// Sends no message about the end of this run: the receiver got one before a restore. Since feature level 4.
+    /// Sends no message about the end of this run: the receiver got one before a restore.
     SkipEnd { run: RunId },
 }
 
@@ -91,7 +91,7 @@ pub enum DeliveryResult {
     Refused = 2,
     /// The signature is missing, wrong or too old.
     Unverified = 3,
-    /// The bindings ask for no action. Since feature level 4.
+    /// The bindings ask for no action.
     Ignored = 4,
 }
 
@@ -109,7 +109,7 @@ impl DeliveryResult {
     }
 }
 
-/// The counters of an inbound webhook. Since feature level 4.
+/// The counters of an inbound webhook.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeliveryCounts {
     pub ignored: u64,

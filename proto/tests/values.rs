@@ -127,16 +127,14 @@ fn a_bucket_is_within_a_32nd_of_each_of_its_times() {
 }
 
 #[test]
-fn an_unsupported_level_names_the_release_to_install() {
+fn only_a_newer_level_is_refused_and_names_the_release_to_install() {
     let levels = FeatureLevels { oldest: 2, newest: 3 };
-    assert_eq!((levels.check(2, "node 4"), levels.check(3, "node 4")), (Ok(()), Ok(())));
-    let error = |level| levels.check(level, "node 4").err().unwrap_or_default();
+    assert_eq!([1, 2, 3].map(|level| levels.check_data(level, "node 4")), [Ok(()), Ok(()), Ok(())]);
     assert_eq!(
-        error(4),
+        levels.check_data(4, "node 4").err().unwrap_or_default(),
         "the cluster uses feature level 4, but the release on node 4 supports only levels 2 to 3; install a newer release on \
          node 4"
     );
-    assert!(error(1).ends_with("install an older release on node 4"), "{}", error(1));
 }
 
 #[test]

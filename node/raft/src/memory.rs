@@ -74,10 +74,6 @@ impl Groups for MemoryGroups {
         Shards { initial: self.shards, total: self.shards }
     }
 
-    fn is_upgraded(&self) -> bool {
-        self.lock().feature_level.is_none_or(|level| level >= FeatureLevels::SERVED.newest)
-    }
-
     async fn propose(&self, group: GroupId, command: Command) -> Result<Outcome, Unavailable> {
         let level = self.lock().feature_level.unwrap_or(FeatureLevels::SERVED.newest);
         let mut state = self.lock_running()?;

@@ -51,13 +51,13 @@ pub enum ShardCommand {
     ReleaseRequests { requests: Vec<ReservedRequest> },
     /// Deletes some of the remaining rows of deleted runs, once their request ids are free in all shards.
     EraseRuns { runs: Vec<RunId> },
-    /// Deletes files that no run cites. From feature level 2 on, the shard remembers those whose bytes are in the store of uploads.
+    /// Deletes files that no run cites. The shard remembers those whose bytes are in the store of uploads.
     DeleteFiles { files: Vec<FileId> },
     /// Stores what receivers were told, or forgets them. Removes notices that all their receivers know.
     RecordMessages { messages: Vec<(NoticeReceiver, Option<LastMessage>)>, delivered: Vec<u64> },
     /// Reminds people of the open work items of runs. `by` is the identity id of the operator.
     Remind { org: String, by: String, runs: Vec<RunId>, dry_run: bool },
-    /// `InstallVersion` for a version whose steps have workflows. Since feature level 2.
+    /// `InstallVersion` for a version whose steps have workflows.
     InstallWithWorkflows {
         install: Box<InstallVersion>,
         /// The version's workflows, by step id.
@@ -65,39 +65,37 @@ pub enum ShardCommand {
         /// The `PROCESS.md`. The catalog has the workflows only in this form, and may need it back after a restore.
         source: String,
     },
-    /// Forgets files that were deleted at `until` or before, once the store of uploads has deleted their bytes. Since feature
-    /// level 2.
+    /// Forgets files that were deleted at `until` or before, once the store of uploads has deleted their bytes.
     ForgetFiles { files: Vec<FileId>, until: Timestamp },
-    /// Sets the shard's clock back, but not to a time before that of this entry. Since feature level 2.
+    /// Sets the shard's clock back, but not to a time before that of this entry.
     ResetClock { to: Timestamp },
-    /// Moves the homes of request ids. Since feature level 2.
+    /// Moves the homes of request ids.
     Homes(HomesCommand),
-    /// Adds runs to the figures of their processes. Since feature level 2.
+    /// Adds runs to the figures of their processes.
     CountRuns(Box<FigureBatch>),
-    /// Reassigns a limited number of an absent person's work items to the deputy. Since feature level 2.
+    /// Reassigns a limited number of an absent person's work items to the deputy.
     HandOver { org: String, person: Assigned, deputy: Assigned },
-    /// Changes the messages or deliveries of a webhook. Since feature level 3.
+    /// Changes the messages or deliveries of a webhook.
     Webhook { webhook: WebhookId, command: Box<WebhookCommand> },
-    /// Stores the rules of a process. Refused if the shard has newer ones. Since feature level 3.
+    /// Stores the rules of a process. Refused if the shard has newer ones.
     InstallRules(Box<InstallRules>),
-    /// `HandOver` to a deputy whom the catalog also knows by this identity id or address. Since feature level 3.
+    /// `HandOver` to a deputy whom the catalog also knows by this identity id or address.
     HandOverWithAlias { org: String, person: Assigned, deputy: Assigned, alias: String },
-    /// Lists approvals as stuck, or no longer (FOUR-EYES). Since feature level 3.
+    /// Lists approvals as stuck, or no longer (FOUR-EYES).
     ReviewApprovals(Vec<ApprovalReview>),
     /// Returns the run that this time of a schedule has started here. If there is none, all later tries get `refusal`.
-    /// Since feature level 3.
     FenceTime { id: Box<ScheduleId>, time: Timestamp, refusal: Refusal },
-    /// Adds a notice for people that is about a process, and not about a run. Since feature level 4.
+    /// Adds a notice for people that is about a process, and not about a run.
     Tell(Box<Notification>),
-    /// Takes a run out of its blind samples, since a person is about to get its verdicts. Since feature level 4.
+    /// Takes a run out of its blind samples, since a person is about to get its verdicts.
     EndSamples { run: RunId },
-    /// Sets the time zone in which the figures count the days of later runs. Since feature level 4.
+    /// Sets the time zone in which the figures count the days of later runs.
     SetDays { org: String, days: crate::figures::Days },
-    /// `HandOverWithAlias` to a deputy whom these other people than the absent one have named. Since feature level 5.
+    /// `HandOverWithAlias` to a deputy whom these other people than the absent one have named.
     HandOverNamed { org: String, person: Assigned, deputy: Assigned, alias: Option<String>, named_by: Vec<String> },
-    /// Changes the counters of limits. Since feature level 5.
+    /// Changes the counters of limits.
     Counter(Box<crate::counters::CounterCommand>),
-    /// Stores the pauses of an organization's writes, and wakes some steps of those that have ended. Since feature level 5.
+    /// Stores the pauses of an organization's writes, and wakes some steps of those that have ended.
     InstallPauses(Box<crate::pauses::InstallPauses>),
 }
 

@@ -128,7 +128,7 @@ pub enum Action {
         run: RunId,
         reason: String,
     },
-    /// A `Claim` that takes effect only if the step has been ready since a revision of its run. Since feature level 2.
+    /// A `Claim` that takes effect only if the step has been ready since a revision of its run.
     ClaimIfReady {
         run: RunId,
         step: String,
@@ -138,14 +138,13 @@ pub enum Action {
         /// The setting `repeated_leases`. The shard keeps it, because timers have no settings.
         lease_limit: u32,
     },
-    /// An operator gives an agent step to the escalation group (LEASE-REPEATED). Since feature level 2.
+    /// An operator gives an agent step to the escalation group (LEASE-REPEATED).
     EscalateByOperator {
         run: RunId,
         /// The step's id as sent.
         step: String,
         note: String,
     },
-    /// Since feature level 2, like the actions below.
     Reassign(Box<Reassign>),
     /// The person who started a run asks the operators to cancel it.
     RequestStop {
@@ -157,7 +156,7 @@ pub enum Action {
         run: RunId,
         reason: String,
     },
-    /// The holder ends its claim (CLAIM-GIVE-BACK). Since feature level 3, like the actions below.
+    /// The holder ends its claim (CLAIM-GIVE-BACK).
     GiveBack {
         token: Token,
         /// A progress note. Never blank.
@@ -202,13 +201,13 @@ pub enum Action {
     ReleaseItem {
         item: WorkItemId,
     },
-    /// An owner takes away the right to read a run that earlier work has given (ACCESS). Since feature level 4.
+    /// An owner takes away the right to read a run that earlier work has given (ACCESS).
     RemoveReader {
         run: RunId,
         reader: Box<Principal>,
         reason: String,
     },
-    /// The holder records calls of outside tools (TOOL-JOURNAL). Since feature level 4, like the actions below.
+    /// The holder records calls of outside tools (TOOL-JOURNAL).
     RecordCalls {
         token: Token,
         entry: Box<CallEntry>,
@@ -242,7 +241,7 @@ pub enum Action {
         submission: Submission,
         take: Box<Take>,
     },
-    /// An owner says what has become of a recorded call. Its run may have ended. Since feature level 5.
+    /// An owner says what has become of a recorded call. Its run may have ended.
     SettleCall {
         run: RunId,
         /// The step's id as sent.
@@ -250,7 +249,7 @@ pub enum Action {
         number: u32,
         settlement: Box<Settlement>,
     },
-    /// An owner lets a restored run write again. Since feature level 5.
+    /// An owner lets a restored run write again.
     Confirm {
         run: RunId,
         note: String,
@@ -323,19 +322,19 @@ pub enum Decision {
     Failed {
         note: String,
     },
-    /// An approval that the person has confirmed together with others, `count` in all. Since feature level 4.
+    /// An approval that the person has confirmed together with others, `count` in all.
     ApprovedAmong {
         count: u32,
     },
-    /// A return without the action that has stopped the step. Since feature level 5.
+    /// A return without the action that has stopped the step.
     Skipped {
         note: String,
     },
-    /// A return after the person has made the stopped action herself. Since feature level 6.
+    /// A return after the person has made the stopped action herself.
     MadeByHand {
         reference: String,
     },
-    /// An approval without these actions, and without those that refer to them. Since feature level 6, like the next one.
+    /// An approval without these actions, and without those that refer to them.
     LeftOut {
         actions: Vec<u32>,
         note: String,
@@ -383,6 +382,6 @@ pub enum FileCheck {
     Mismatch,
     /// The stored bytes match this hash.
     Verified([u8; 32]),
-    /// The organization has the file. It was not read, since the call is refused anyway. Since feature level 3.
+    /// The organization has the file. It was not read, since the call is refused anyway.
     Unread,
 }

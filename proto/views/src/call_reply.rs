@@ -77,7 +77,7 @@ pub struct CheckedCall {
     pub rule: Raw<Option<String>>,
     #[view(optional)]
     pub key_argument: Raw<Option<String>>,
-    /// The pointers of the secret arguments of an action. `None` below feature level 6, like the next field.
+    /// The pointers of the secret arguments of an action.
     #[view(optional)]
     pub secrets: Option<Vec<String>>,
     #[view(optional)]

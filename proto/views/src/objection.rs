@@ -51,7 +51,7 @@ pub struct Reason {
     pub count: Option<u64>,
     /// False if the value is missing, negative or of another type.
     pub is_known: Option<bool>,
-    /// The value as money, since feature level 6.
+    /// The value as money. An older record lacks it.
     pub money: Option<MoneyText>,
     /// The limit in the same currency.
     pub bound: Option<MoneyText>,

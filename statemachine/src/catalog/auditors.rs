@@ -1,4 +1,4 @@
-//! The people whose last token made them auditors. They decide nothing, so their work is stuck. Since feature level 5.
+//! The people whose last token made them auditors. They decide nothing, so their work is stuck.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -47,7 +47,7 @@ rows! {
     b'l' FeatureLevel,
     /// A signing key, 32 bytes.
     b'k' SigningKey(number: u32),
-    /// When a signing key was added (`Timestamp`); since feature level 5.
+    /// When a signing key was added (`Timestamp`).
     b'W' SigningKeyAdded(number: u32),
     /// `WithdrawnKeyRow` of a deleted signing key.
     b'w' WithdrawnKey(number: u32),
@@ -57,7 +57,7 @@ rows! {
     b'q' Drain(number: u64),
     /// The public key of a node, 32 bytes.
     b'i' NodeKey(number: u64),
-    /// An empty row that exists if the removal of this node is final. Since feature level 3.
+    /// An empty row that exists if the removal of this node is final.
     b'F' FinalRemoval(number: u64),
     /// The replication factor (`u16`).
     b'f' ReplicationFactor,
@@ -67,7 +67,7 @@ rows! {
     b'g' InitialVoters(shard: u16),
     /// The number of shards, if some were added (`u16`).
     b'm' Shards,
-    /// `HomeMove` of request ids; since feature level 2.
+    /// `HomeMove` of request ids.
     b'o' HomeMove,
     /// A process's draft (`DraftRow`).
     b'd' Draft(org: text, process: text),
@@ -85,67 +85,67 @@ rows! {
     b'r' Executed(sequence: u64),
     /// A person who has signed in (`PersonRow`).
     b'u' Person(org: text, id: text),
-    /// The retention `Rules` of a node; since feature level 2.
+    /// The retention `Rules` of a node.
     b't' RetentionRules(number: u64),
-    /// The `SettingsReport` of a node; since feature level 3.
+    /// The `SettingsReport` of a node.
     b'S' Settings(number: u64),
-    /// `DeletionRow`; since feature level 2, and after each restore.
+    /// `DeletionRow`.
     b'x' Deletion,
-    /// `NameRow`; since feature level 2.
+    /// `NameRow`.
     b'N' Name(org: text, id: text),
-    /// The identity id of a name with this address in lower case; since feature level 2.
+    /// The identity id of a name with this address in lower case.
     b'A' Address(org: text, address: text),
-    /// An empty row that exists if this version is retired. Since feature level 2.
+    /// An empty row that exists if this version is retired.
     b'R' RetiredVersion(org: text, process: text, number: u32),
-    /// `AbsenceRow`, by address in lower case or by identity id; since feature level 2.
+    /// `AbsenceRow`, by address in lower case or by identity id.
     b'D' Absence(org: text, is_address: flag, person: text),
-    /// The identity id of the person who named the deputy of an absence; since feature level 5.
+    /// The identity id of the person who named the deputy of an absence.
     b'V' AbsenceAuthor(org: text, is_address: flag, person: text),
-    /// The identity ids of the people who are auditors (`BTreeSet<String>`); since feature level 5.
+    /// The identity ids of the people who are auditors (`BTreeSet<String>`).
     b'I' Auditors(org: text),
-    /// `AgentKeyRow`; since feature level 3.
+    /// `AgentKeyRow`.
     b'K' AgentKey(org: text, id: text),
-    /// The organization of an agent key; since feature level 3.
+    /// The organization of an agent key.
     b'L' AgentKeyOrg(id: text),
-    /// The number of names (`u32`); since feature level 2.
+    /// The number of names (`u32`).
     b'C' NameCount(org: text),
-    /// The identity id of a person, by the time of the last sign-in; since feature level 3.
+    /// The identity id of a person, by the time of the last sign-in.
     b'U' SignIn(org: text, at: instant, id: text),
-    /// `BindingsRow`; since feature level 3.
+    /// `BindingsRow`.
     b'B' Bindings(org: text, process: text),
-    /// `Proposal`; since feature level 4.
+    /// `Proposal`.
     b'O' Proposal(org: text, process: text),
-    /// When an operator last ended the sessions of a person (`Timestamp`); since feature level 4.
+    /// When an operator last ended the sessions of a person (`Timestamp`).
     b'E' SessionsEnded(org: text, id: text),
-    /// How often any bindings have changed (`u64`); since feature level 3.
+    /// How often any bindings have changed (`u64`).
     b'b' BindingsChanges,
-    /// The number of people (`u32`); since feature level 3.
+    /// The number of people (`u32`).
     b'P' PersonCount(org: text),
-    /// `ScheduleRow`; since feature level 3.
+    /// `ScheduleRow`.
     b'T' Schedule(org: text, process: text, name: text),
-    /// The history of a schedule (a list of `ScheduleEntry`); since feature level 3.
+    /// The history of a schedule (a list of `ScheduleEntry`).
     b'H' ScheduleHistory(org: text, process: text, name: text),
-    /// The number of changes of schedules (`u64`); since feature level 3.
+    /// The number of changes of schedules (`u64`).
     b'Y' ScheduleRevision,
     /// `RestoreRow`; after each restore or recovery.
     b'Z' Restore,
-    /// The time of a restore, until an owner confirms the counters of the process (`Timestamp`); since feature level 5.
+    /// The time of a restore, until an owner confirms the counters of the process (`Timestamp`).
     b'Q' LimitsRestored(org: text, process: text),
     /// `UndoneItem` of the last one.
     b'z' Undone(number: u32),
     /// `SourceRow` of the last one that has read a backup.
     b'M' RestoreSource,
-    /// `Suggestion`; since feature level 4.
+    /// `Suggestion`.
     b'G' Suggestion(org: text, process: text, by: text),
     /// The `PROCESS.md` of a suggested draft (`String`).
     b'J' SuggestedSource(org: text, process: text, by: text),
-    /// `WritePauses`; since feature level 5.
+    /// `WritePauses`.
     b'X' WritePauses(org: text),
-    /// `Named<History>`; since feature level 6, and after each restore or recovery.
+    /// `Named<History>`.
     b'e' Stores,
-    /// `DraftBindings`, until the draft is published or replaced; since feature level 6.
+    /// `DraftBindings`, until the draft is published or replaced.
     b'y' DraftBindings(org: text, process: text),
-    /// `SuggestedBindings`; since feature level 6.
+    /// `SuggestedBindings`.
     b'0' SuggestedBindings(org: text, process: text, by: text),
 }
 

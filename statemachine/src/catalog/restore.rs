@@ -17,7 +17,7 @@ use crate::store::{Fatal, Read, Store};
 /// Removes the nodes, and all that depends on them. The new cluster adds its own nodes when it starts. `node` gets the shards
 /// that were added to the old cluster.
 ///
-/// Also pauses deletion, because the backup may lack legal holds. A release with only feature level 1 ignores that row.
+/// Also pauses deletion, because the backup may lack legal holds.
 pub fn forget_nodes(store: &mut dyn Store, node: u64) -> Result<(), Fatal> {
     for tag in
         [Tag::Node, Tag::NodeKey, Tag::Drain, Tag::Placement, Tag::RetentionRules, Tag::Settings, Tag::FinalRemoval]

@@ -175,6 +175,6 @@ pub enum AuditAction {
     AgentKeyCreated(Box<AgentKey>),
     /// Revoked an agent key.
     AgentKeyRevoked(Box<AgentKey>),
-    /// A note that changes nothing else. Since feature level 4.
+    /// A note that changes nothing else.
     Noted(AuditNote),
 }

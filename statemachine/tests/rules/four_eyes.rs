@@ -2,7 +2,6 @@
 
 mod second_person;
 
-use quorate_statemachine::replay;
 use agentprocess::time::{Span, Timestamp};
 use agentprocess::{Assignee, DataPath, FieldType, Target};
 use quorate_proto::bindings::{Exclusion, InstallRules, RunRules};
@@ -10,6 +9,7 @@ use quorate_proto::shard::{Action, Decide, Decision, ShardCommand};
 use quorate_proto::{
     Assigned, Caller, Code, Grant, InboxQuery, Outcome, PageSize, Reassign, RunId, StuckCause, StuckList, WorkItemId,
 };
+use quorate_statemachine::replay;
 use quorate_statemachine::shard::{has_items, inbox, read, stuck, verify};
 use quorate_statemachine::store::Read as _;
 

@@ -1,6 +1,5 @@
 //! Nobody gets around an approval (GATES).
 
-use quorate_statemachine::replay;
 use agentprocess::{FieldType, Process, Target};
 use quorate_proto::bindings::{Exclusion, InstallRules, Principal, RunRules};
 use quorate_proto::condition::Condition;
@@ -8,6 +7,7 @@ use quorate_proto::controls::{Gates, InvolvedPeople, Need};
 use quorate_proto::shard::{Action, Decision, ShardCommand};
 use quorate_proto::{Assigned, Caller, Code, FeatureLevels, Grant, Outcome, RunId, StuckCause, StuckList};
 use quorate_statemachine::gates::{prove, unchecked_routes};
+use quorate_statemachine::replay;
 use quorate_statemachine::shard::{read, stuck, verify};
 
 use crate::support::process::{self, approve, choice, finish, minutes, object, one, process, role, task, wait_for};

@@ -1,12 +1,12 @@
 //! Reassignment (ITEM-REASSIGN), deputies, and what the requester of a run can do and is told.
 
-use quorate_statemachine::replay;
 use agentprocess::Assignee;
 use agentprocess::time::Span;
 use quorate_proto::shard::{Action, ShardCommand};
 use quorate_proto::{
     Assigned, AuditKey, Caller, Code, Outcome, Reassign, RunId, StuckCause, StuckList, WorkFilter, WorkItemId, WorkKey,
 };
+use quorate_statemachine::replay;
 use quorate_statemachine::shard::backlog::Backlogs;
 use quorate_statemachine::shard::verify::verify;
 use quorate_statemachine::shard::{audit, read, stuck};

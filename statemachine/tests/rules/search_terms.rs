@@ -1,13 +1,13 @@
 //! The search finds text as people type it, also in runs of feature level 1.
 
-use quorate_statemachine::replay;
 use agentprocess::FieldType;
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::shard::{Action, ShardCommand};
 use quorate_proto::{Command, Entry, FeatureLevels, InboxQuery, Reply, RunId, RunSearch};
+use quorate_statemachine::replay;
+use quorate_statemachine::replay::reindex::{self, RUNS_PER_TICK};
 use quorate_statemachine::shard::inbox::inbox;
 use quorate_statemachine::shard::read::next_tick;
-use quorate_statemachine::replay::reindex::{self, RUNS_PER_TICK};
 use quorate_statemachine::shard::search::search_page;
 
 use crate::support::process::{approve, finish, minutes, process, role};

@@ -28,7 +28,7 @@ pub struct ClusterStatus {
     /// Whether the cluster was restored with `--copy`, for staging or a rehearsal.
     #[serde(default)]
     pub copy: bool,
-    /// Why the cluster does not act on other systems. Below feature level 6: only according to the node that answers.
+    /// Why the cluster does not act on other systems.
     #[serde(default)]
     pub blockers: Vec<BlockerStatus>,
     /// The writes that wait for a person although the cluster is healthy: after a restore, or during a pause.
@@ -38,7 +38,7 @@ pub struct ClusterStatus {
     pub problems: Vec<String>,
 }
 
-/// Request ids move after shards were added, and once after the upgrade to feature level 2. Calls continue meanwhile.
+/// Request ids move after shards were added, and once after an upgrade from the second release. Calls continue meanwhile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RequestIdMove {
@@ -95,7 +95,7 @@ pub struct NodeStatus {
     /// The feature levels that its release supports. Empty if it does not answer.
     #[serde(default)]
     pub feature_levels: Vec<u32>,
-    /// Its version. `null` if it is not connected, or has version 0.1.0.
+    /// Its version. `null` if it is not connected.
     pub version: Option<String>,
     /// The commit that it was built from, or `unknown`. `null` if `version` is.
     pub commit: Option<String>,

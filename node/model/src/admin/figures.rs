@@ -12,7 +12,7 @@ use utoipa::{IntoParams, ToSchema};
 pub struct FiguresQuery {
     /// The latest version by default.
     pub version: Option<u32>,
-    /// All versions together, instead of `version`: at most the latest 50, and before feature level 3 only the latest.
+    /// All versions together, instead of `version`: at most the latest 50.
     #[serde(default, rename = "allVersions")]
     pub all_versions: bool,
     /// The first day in the time zone of the organization, such as `2026-01-01`. By default, the period has 30 days.
@@ -30,7 +30,7 @@ pub struct FigureRunsQuery {
     pub figure: String,
     /// The latest version by default.
     pub version: Option<u32>,
-    /// All versions together, instead of `version`: at most the latest 50, and before feature level 3 only the latest.
+    /// All versions together, instead of `version`: at most the latest 50.
     #[serde(default, rename = "allVersions")]
     pub all_versions: bool,
     /// The first day in the time zone of the organization. By default, the period has 30 days.
@@ -85,12 +85,11 @@ pub struct ProcessFigures {
     pub duration: Option<Percentiles>,
     /// By the day of the start. Only days with runs.
     pub days: BTreeMap<String, RunCounts>,
-    /// `duration` by the day of the start. Empty before feature level 3.
+    /// `duration` by the day of the start.
     #[serde(default)]
     pub day_durations: BTreeMap<String, Percentiles>,
     /// The id of the step where most runs are now. Steps that wait for a time do not count.
     pub most_waiting: Option<String>,
-    /// `null` before feature level 3.
     pub open_work: Option<OpenWorkFigures>,
     /// In the order of the file, without finish and parallel steps. Steps that only older versions have come last, if they have runs.
     pub steps: Vec<StepFigures>,
@@ -159,7 +158,7 @@ pub struct StepFigures {
     pub kind: String,
     /// Runs that are at this step now, whenever they started.
     pub now: u64,
-    /// `null` if none of those runs was read, and before feature level 3.
+    /// `null` if none of those runs was read.
     pub open: Option<OpenStepFigures>,
     pub reached: u64,
     /// Includes rejections and failures.
@@ -213,7 +212,7 @@ pub struct CheckFigures {
     /// The approvals that the verdicts are compared with.
     #[serde(default)]
     pub approvals: Vec<ApprovalFigures>,
-    /// Cases from before feature level 4. They may lack later rejections, and `approvals` leaves them out.
+    /// Cases that a release before 0.3.0 has counted. They may lack later rejections, and `approvals` leaves them out.
     #[serde(default)]
     pub earlier_cases: u64,
     /// `null` if the check has no blind sample.

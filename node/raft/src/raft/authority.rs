@@ -16,7 +16,7 @@ use crate::blocker::Authority;
 /// The finding that another cluster has taken over a store of this one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replacement {
-    /// The id of the other cluster. Release 0.4.0 does not keep it.
+    /// The id of the other cluster. A folder of release 0.4.0 lacks it.
     pub successor: Option<String>,
     /// The problem, described for operators.
     pub problem: String,

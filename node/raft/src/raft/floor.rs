@@ -29,6 +29,10 @@ impl RaftGroups {
         self.feature_level().max(self.floor())
     }
 
+    pub(super) fn uses_newest_level(&self) -> bool {
+        self.feature_level() >= self.release.levels.newest
+    }
+
     /// Returns the state, unless it is below the floor.
     pub(super) fn served(&self, group: &Group, state: GroupState) -> Result<GroupState, Unavailable> {
         if group.is_below(self.floor(), || Ok(state.clone()))? { Err(self.awaits_raise(group.id)) } else { Ok(state) }

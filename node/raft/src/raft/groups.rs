@@ -367,7 +367,7 @@ impl Groups for RaftGroups {
     }
 
     fn is_upgraded(&self) -> bool {
-        self.feature_level() >= self.release.levels.newest
+        self.uses_newest_level()
     }
 
     fn is_served(&self, group: GroupId) -> bool {

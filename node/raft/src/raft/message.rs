@@ -50,13 +50,11 @@ pub(super) enum Request {
     },
     /// Makes the node back up the groups that it leads now.
     BackUp,
-    /// Since feature level 3.
     Details,
-    /// Asks whether the node rewrites its files now, or is about to. Since feature level 3.
+    /// Asks whether the node rewrites its files now, or is about to.
     Scrubs,
-    /// Since feature level 6.
     Authority,
-    /// Waits until the replica has applied this entry. Since feature level 6.
+    /// Waits until the replica has applied this entry.
     AwaitApplied(LogId),
 }
 

@@ -59,11 +59,9 @@ pub enum ToolId {
     Cancel,
     SendEvent,
     ListRuns,
-    /// Since feature level 3, like the tools below.
     GiveBack,
     Report,
     Files,
-    /// Since feature level 4, like the tools below.
     BeginCall,
     EndCall,
     RecordReads,
@@ -71,7 +69,6 @@ pub enum ToolId {
     Steps,
     Take,
     SubmitAndTake,
-    /// Since feature level 5, like the tools below.
     WithdrawAction,
     BeginAction,
     Actions,

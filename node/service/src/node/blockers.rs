@@ -13,7 +13,7 @@ pub(super) struct BlockedNodes {
     pub(super) nodes: Vec<u64>,
 }
 
-/// The most serious come first. Below feature level 6, only this node is asked.
+/// The most serious come first.
 pub(super) async fn of_cluster(groups: &RaftGroups) -> Vec<BlockedNodes> {
     let mut authorities = groups.authorities_of_peers().await;
     authorities.insert(groups.node(), (*groups.authority()).clone());

@@ -19,7 +19,7 @@ use super::{OperationError, Operations, Publisher, Viewer};
 /// Maximum size of a diff. A longer one is cut off.
 const DIFFERENCE_BYTES_MAX: usize = 64 * 1024;
 
-/// Profiles that this version of Quorate supports at every feature level. `check-1` also needs an evaluator.
+/// Profiles that this version of Quorate supports. `check-1` also needs an evaluator.
 pub const PROFILES: [&str; 2] = [PARALLEL_PROFILE, CHECK_PROFILE];
 
 pub fn profiles(has_evaluator: bool) -> Vec<&'static str> {

@@ -111,7 +111,7 @@ pub struct Operations {
     pub operated_by: Live<OperatedBy>,
     pub has_seen_group: HasSeenGroup,
     pub retention: Rules,
-    /// The profiles that `describe` lists at every feature level.
+    /// The profiles that `describe` lists.
     pub profiles: Vec<&'static str>,
     /// The tools that `describe` lists.
     pub tools: Vec<&'static str>,

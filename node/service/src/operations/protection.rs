@@ -26,7 +26,7 @@ pub(super) struct CheckedChange {
 }
 
 impl CheckedChange {
-    /// Refuses what needs a higher feature level, and a machine that would weaken a process with controls.
+    /// Refuses a machine that would weaken a process with controls.
     pub(super) fn new(catalog: &GroupState, caller: &Caller, set: SetBindings) -> Result<Self, OperationError> {
         let PresentBindings { file: before, latest, number, .. } =
             PresentBindings::read(catalog, &set.org, &set.process)?;

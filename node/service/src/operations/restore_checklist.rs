@@ -150,7 +150,7 @@ impl Operations {
         Err(too_many())
     }
 
-    /// An announcement stops a call with a value that another cluster has used. Below feature level 6, it stops each announced call.
+    /// An announcement stops a call with a value that another cluster has used.
     async fn add_stopped_calls(&self, tasks: &mut Tasks, caller: &Inspector) -> Result<(), OperationError> {
         let found = self.escalation_groups(caller).await?;
         for group in &found.groups {

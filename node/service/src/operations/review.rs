@@ -98,7 +98,7 @@ impl Operations {
     ) -> Result<FoundRun, OperationError> {
         check_reason(&reason)?;
         let issue = || invalid("reader: must be an e-mail address, id:ID, agent:ID or group:ID".to_owned());
-        // A gateway's entry is no participant, and nodes below feature level 5 could not read it.
+        // A gateway's entry is no participant.
         let reader = Principal::parse(reader.trim()).filter(|reader| !matches!(reader, Principal::Through(..)));
         let reader = Box::new(reader.ok_or_else(issue)?);
         let run: RunId = run.parse().map_err(|_| run_not_found())?;

@@ -122,7 +122,7 @@ async fn show(
     let mut shown: Vec<_> = inbox.items.iter().filter(|item| filter.has(item, &versions)).collect();
     let omitted = shown.len().saturating_sub(ROWS_MAX);
     let names = web.names(org).await;
-    let together = together::offers(&web, &catalog, &visitor, (&shown, &filter.search), &versions)?;
+    let together = together::offers(&catalog, &visitor, (&shown, &filter.search), &versions)?;
     let cases = sort_and_cut(&web, &visitor, (&names, &versions), &mut shown, filter.order).await;
     let waiting = questions::by_item(&with_questions);
     let with_calls = inbox.open + unsettled.as_ref().map_or(0, |calls| calls.rows.len() as u64);

@@ -42,7 +42,6 @@ pub(super) struct BatchLink {
 }
 
 pub(super) fn offers(
-    web: &Web,
     catalog: &dyn Read,
     visitor: &Visitor,
     (items, search): (&[&InboxItem], &str),

@@ -1,4 +1,4 @@
-//! Lets an approver leave out actions, or correct one. Since feature level 6.
+//! Lets an approver leave out actions, or correct one.
 //!
 //! For example, Kim corrects the 48 of action 1 to 40. An action is its arguments, so that call is action 2, and takes the place of action 1
 //! in the list. No work item has shown action 2, so no approval allows it yet: each one is [asked again](super::voiding).

@@ -1,4 +1,4 @@
-//! Records that a person has made a stopped action herself, outside of Quorate. Since feature level 6.
+//! Records that a person has made a stopped action herself, outside of Quorate.
 //!
 //! For example, a limit stops the payment of an invoice, and Kim pays it at the bank. She enters the transfer `T-4711`. That is a call
 //! like any other: it is in the lists and in the audit log, and later actions can refer to its result.

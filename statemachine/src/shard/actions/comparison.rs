@@ -27,7 +27,7 @@ pub(super) struct Comparison<'a> {
     pub(super) moved: Option<MovedDestination>,
 }
 
-/// The `schema` of an entry. Since feature level 7.
+/// The `schema` of an entry.
 pub fn with_destination(schema: &str, destination: &str) -> String {
     format!("{schema}\n{destination}")
 }

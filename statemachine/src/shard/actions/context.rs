@@ -1,4 +1,4 @@
-//! The places in a run's journal that a view of its actions needs, so that it reads no other rows. Since feature level 6.
+//! The places in a run's journal that a view of its actions needs, so that it reads no other rows.
 
 use std::collections::BTreeMap;
 

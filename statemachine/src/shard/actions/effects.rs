@@ -1,4 +1,4 @@
-//! Finds the earlier effects that an action could repeat. Since feature level 7.
+//! Finds the earlier effects that an action could repeat.
 //!
 //! Equal arguments prove that two calls are one. Different arguments prove nothing. For example, action 1 pays an invoice, and a review
 //! sends the run back. If the agent proposes the same call again, that is action 1, which is done. If it words the purpose differently,

@@ -1,4 +1,4 @@
-//! The time within which the call of an action must begin (`valid_for`). Since feature level 6.
+//! The time within which the call of an action must begin (`valid_for`).
 
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;

@@ -238,7 +238,7 @@ fn doubt(
 }
 
 /// The calls of a lost run are in no list of its repeat. So a person who returns or completes a step answers only for its present
-/// actions, and a rework asks again. Since feature level 7.
+/// actions, and a rework asks again.
 fn lost_run_after_rework(
     facts: Facts<'_>,
     plan: &Plan,

@@ -1,4 +1,4 @@
-//! Notes the secrets in the arguments of new calls and proposals, and lets the search find the other values. Since feature level 6.
+//! Notes the secrets in the arguments of new calls and proposals, and lets the search find the other values.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! What the audit log keeps of the calls of an erased run.
 //!
 //! An erasure is one operator's act, so it must not hide a payment, or that its requester approved it. A protected process keeps the
-//! people of each entry. Since feature level 6, any other process keeps the entries without them.
+//! people of each entry. Any other process keeps the entries without them.
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::views::{AuditEntry, CallConsent, RecordedRule};

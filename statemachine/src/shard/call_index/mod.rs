@@ -1,4 +1,4 @@
-//! The writing calls of all runs, for their list and for the audit log. Since feature level 5.
+//! The writing calls of all runs, for their list and for the audit log.
 //!
 //! Each event about such a call gets a row with the public fields of its audit entry ([`entries`]). Each call also gets a row with
 //! what has become of it, and is in one index for each of its properties ([`rows`]). The list joins these indexes ([`page`]).

@@ -1,5 +1,5 @@
 //! Files that belong to a run although its journal does not cite them: those of inputs, comments and refused work, and those that a report
-//! names. They are deleted with the run. Since feature level 3.
+//! names. They are deleted with the run.
 
 use quorate_proto::comment::COMMENTS_PER_RUN_MAX;
 use quorate_proto::shard::{Action, Decision, FileCheck, Write};

@@ -80,7 +80,7 @@ fn listed_run((key, _): &Row) -> Result<RunsKey, Fatal> {
     }
 }
 
-/// Marks a run before the cursor whose newest journal row changes the figures. A shard has no cursor before feature level 2.
+/// Marks a run before the cursor whose newest journal row changes the figures.
 pub(super) fn mark(store: &dyn Read, head: &Head, writes: &mut WriteBatch) -> Result<(), Fatal> {
     if head.test {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Tells an approver what the limits know before she decides. Since feature level 6.
+//! Tells an approver what the limits know before she decides.
 //!
 //! The shard of the run says what each action would add to which counter ([`probes`]). A node reads those counters, and joins both
 //! ([`findings`]). Nothing is reserved, so the limits judge each call again when it begins.

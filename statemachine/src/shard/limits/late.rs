@@ -1,4 +1,4 @@
-//! Counts the calls that may have happened, but have no reservation. Since feature level 6.
+//! Counts the calls that may have happened, but have no reservation.
 //!
 //! For example, Kim says that a payment did not happen, and cancels its run. Its counter deletes the reservation. A day later, she finds
 //! the payment and corrects her answer. The run's shard then stores a *late use*, which its leader sends to the counter.

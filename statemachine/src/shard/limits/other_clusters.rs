@@ -1,4 +1,4 @@
-//! Finds the calls that another cluster has announced for the same step, whatever their arguments. Since feature level 7.
+//! Finds the calls that another cluster has announced for the same step, whatever their arguments.
 //!
 //! For example, a cluster pays an invoice, and is lost before its backup has the proposal. After the restore, the agent words the
 //! purpose differently, so the call's own object does not exist. But the old cluster has also listed its call under the step. No action

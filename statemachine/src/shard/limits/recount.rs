@@ -1,4 +1,4 @@
-//! Lets a new or changed limit take in the calls that the cluster still has. Since feature level 6.
+//! Lets a new or changed limit take in the calls that the cluster still has.
 //!
 //! For example, an owner adds `once_for: /invoice` to a running process. Each shard notes that when it installs the rules. A node then
 //! reads the shard's [earlier calls](super::earlier) page by page, and sends them to their counters. The actions with that limit wait

@@ -1,4 +1,4 @@
-//! Lets the search find a run by the arguments of its proposals and writing calls. Since feature level 6.
+//! Lets the search find a run by the arguments of its proposals and writing calls.
 //!
 //! The run joins the same lists as for the words of its inputs. It also keeps its own terms, for the inbox and for its deletion.
 

@@ -1,4 +1,4 @@
-//! The terms by which text is found since feature level 2: words without case and accents, and pairs of letters in scripts
+//! The terms by which text is found: words without case and accents, and pairs of letters in scripts
 //! without spaces, such as Chinese.
 //!
 //! All replicas must find the same terms, whatever their release. So the tables are here, and not those of Unicode.

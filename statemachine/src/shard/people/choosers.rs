@@ -3,7 +3,7 @@
 //!
 //! The rule is checked at the decision, so it does not matter how the approval has reached her: through a group, another address or a
 //! deputy. For example, Olga gives an approval to a group, and joins that group later. She can approve only after another person has
-//! reassigned it. The choosers are recorded from feature level 5 on, also without the rule, so that it holds for open items at once.
+//! reassigned it. The choosers are recorded also without the rule, so that it holds for open items at once.
 
 use agentprocess::{Assignee, DataPath, Process, StepIndex};
 use quorate_proto::{FeatureLevels, codec};

@@ -1,4 +1,4 @@
-//! Flags the runs in which a call or a proposal was refused, and tells their owners. Since feature level 5.
+//! Flags the runs in which a call or a proposal was refused, and tells their owners.
 //!
 //! The flag is the run's row in the list [`Facet::RefusedCall`]. Its value is the revision of the first refusal.
 

@@ -1,4 +1,4 @@
-//! An approval answers the question of a limit in advance, if its page has shown that question. Since feature level 6.
+//! An approval answers the question of a limit in advance, if its page has shown that question.
 //!
 //! For example, Kim reads that an invoice was paid once before, and approves it. If she may let a call go past that limit, the call can
 //! bring its counter to 2. If a third run pays the invoice meanwhile, the counter has no room, and people are asked: that is news.

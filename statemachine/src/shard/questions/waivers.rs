@@ -41,7 +41,7 @@ pub(crate) enum Waiver {
     Answer(StoredAnswer),
 }
 
-/// An answer that has changed which calls a step makes. Since feature level 7.
+/// An answer that has changed which calls a step makes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StoredAnswer {
     pub(crate) revision: u64,

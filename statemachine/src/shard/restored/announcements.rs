@@ -1,5 +1,5 @@
 //! Finds the actions of open runs that another cluster has announced, and records them as [calls of unknown
-//! outcome](crate::shard::tools::announced). Since feature level 6.
+//! outcome](crate::shard::tools::announced).
 //!
 //! A restore asks which objects are [`wanted`], looks them up in the stores, and lets the shard [`record`] those that exist.
 

@@ -1,6 +1,6 @@
 //! Recognizes a run that a restore has lost when it starts again, and gives it the doubts of the lost one.
 //!
-//! A program starts it with the same request id. A person uses a new one, so from feature level 5 on a start is also compared by its
+//! A program starts it with the same request id. A person uses a new one, so a start is also compared by its
 //! business key. Without a key, it is compared by its inputs and by its requester. All shards have these rows.
 
 use quorate_proto::codec;

@@ -1,4 +1,4 @@
-//! Lists the runs that wait for an owner after a restore. Since feature level 5.
+//! Lists the runs that wait for an owner after a restore.
 
 use agentprocess::time::Timestamp;
 use quorate_proto::question::Answer;

@@ -108,13 +108,13 @@ pub enum Event {
     HoldSet { reason: String },
     /// An operator released the legal hold.
     HoldReleased { reason: String },
-    /// The open work item of a step got another assignee (ITEM-REASSIGN). Since feature level 2, like the events below.
+    /// The open work item of a step got another assignee (ITEM-REASSIGN).
     Reassigned { step: u32, from: Assigned, to: Assigned, reason: String },
     /// The person who started the run asked the operators to cancel it.
     StopRequested { reason: String },
     /// An operator declined that request.
     StopDeclined { reason: String },
-    /// The holder ended its claim (CLAIM-GIVE-BACK). `note` is never blank. Since feature level 3, like the events below.
+    /// The holder ended its claim (CLAIM-GIVE-BACK). `note` is never blank.
     GivenBack { step: u32, note: Option<String> },
     /// An operator ended a claim.
     ClaimEnded { step: u32, holder: String, reason: String },
@@ -124,34 +124,33 @@ pub enum Event {
     PauseEnded { step: u32 },
     /// The holder reported what it has used so far.
     Reported { step: u32, report: Report },
-    /// The run has come to a step, or was at it, while these approvals of its gate do not count (GATES). Since feature level 4, like
-    /// the next one.
+    /// The run has come to a step, or was at it, while these approvals of its gate do not count (GATES).
     Blocked { step: u32, lacking: Vec<String> },
     /// Records for auditors the gate that the run passes next, or the four-eyes rule of the decision that follows.
     RuleHeld { step: u32, rule: Object },
-    /// This participant no longer reads the run, which may have ended. Since feature level 4.
+    /// This participant no longer reads the run, which may have ended.
     ReaderRemoved { reader: Principal, reason: String },
-    /// An agent has used a tool or a model (TOOL-JOURNAL). Since feature level 4.
+    /// An agent has used a tool or a model (TOOL-JOURNAL).
     Tool { step: u32, event: Box<ToolEvent> },
-    /// A person commented or asked (RUN-COMMENT). Since feature level 4, like the next one.
+    /// A person commented or asked (RUN-COMMENT).
     Commented(Box<Comment>),
     /// The approval before this event was confirmed together with others, `count` in all.
     OneOfSeveral { step: u32, count: u32 },
-    /// The verdict of the work before this event is a blind sample. Since feature level 4, like the next one.
+    /// The verdict of the work before this event is a blind sample.
     VerdictHidden { step: u32 },
     /// A person got that verdict before any approval had decided.
     SampleEnded { step: u32 },
     /// A restore or a recovery has undone these acts of the run, which may have ended. In the first row, they are those of a lost run
-    /// that this one may repeat. Since feature level 5, like the next one.
+    /// that this one may repeat.
     Restored { summary: String, undone: Vec<String> },
     /// An owner has confirmed the run after a restore.
     Confirmed { note: String },
-    /// The server gave the step to people. It replaces a work item that the step has. Since feature level 6, like the next one.
+    /// The server gave the step to people. It replaces a work item that the step has.
     Asked { step: u32, to: Assigned, question: Box<Named<Question>> },
     /// A person answered a question about calls. The events around it are the effect. `rules` is for auditors.
     Answered { step: u32, answer: Box<Named<GivenAnswer>>, rules: Object },
     /// An amendment sends the run back to earlier approvals. It closes the open `steps`. Each of `branches` is a parallel step and the first
-    /// step of a branch that must join it again. Since feature level 6.
+    /// step of a branch that must join it again.
     ApprovalsVoided { steps: Vec<u32>, branches: Vec<(u32, u32)> },
 }
 
@@ -197,7 +196,7 @@ pub enum ToolEvent {
         output: u64,
         cost: Option<u64>,
     },
-    /// An agent has asked for this call again, and got its recorded result. Since feature level 5, like the events below.
+    /// An agent has asked for this call again, and got its recorded result.
     Repeated {
         number: u32,
         tool: String,
@@ -241,7 +240,7 @@ pub enum ToolEvent {
         tool: String,
         note: String,
     },
-    /// `Begun` for an action that a person has made outside of Quorate. `reference` is its result. Since feature level 6.
+    /// `Begun` for an action that a person has made outside of Quorate. `reference` is its result.
     MadeByHand {
         number: u32,
         call: ToolCall,
@@ -249,7 +248,7 @@ pub enum ToolEvent {
         rule: Option<Object>,
         reference: String,
     },
-    /// A person changed the actions of an approval. A `Proposed` follows for each new one. Since feature level 6, like the events below.
+    /// A person changed the actions of an approval. A `Proposed` follows for each new one.
     Amended(Amendment),
     /// What the holder knows about a tool. A run keeps the first definition of each.
     Described {

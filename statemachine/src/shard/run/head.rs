@@ -97,7 +97,7 @@ pub enum StepState {
     Failed,
     /// The run ended while the step was open.
     Cancelled,
-    /// The step's gate is closed (GATES). Callers see it as waiting. Since feature level 4.
+    /// The step's gate is closed (GATES). Callers see it as waiting.
     Blocked,
 }
 

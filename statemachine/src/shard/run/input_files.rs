@@ -1,4 +1,4 @@
-//! The files with which a run has started (FILE-INPUT). Since feature level 3.
+//! The files with which a run has started (FILE-INPUT).
 //!
 //! They are [attached files](crate::shard::deletion::attached_files), so they are kept and erased with the run. Their rows also
 //! describe them. Only an input with the form of a file id costs a read.

@@ -13,7 +13,7 @@ pub enum TimerKind {
     Wait = 1,
     /// A step becomes overdue, and people are notified (DUE-NOTIFY).
     Due = 2,
-    /// The pause of a ready step ends. Since feature level 3.
+    /// The pause of a ready step ends.
     Pause = 3,
 }
 

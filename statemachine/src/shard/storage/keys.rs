@@ -83,33 +83,33 @@ rows! {
     0x04 Plain FeatureLevel,
     /// Number of the last entry of the audit log (`u64`).
     0x05 Plain AuditLast,
-    /// Notifications from this sequence number on have a digest in their id (`u64`); since feature level 4, and after a restore.
+    /// Notifications from this sequence number on have a digest in their id (`u64`).
     0x06 Plain OutboxDigestsFrom,
     /// `InstalledVersion`.
     0x10 Plain Version { org: String, process: String, version: u32 },
     /// An installed version of a process (`Definition`).
     0x11 Plain Definition { org: String, process: String, version: u32 },
-    /// The step's workflow (JSON object); since feature level 2.
+    /// The step's workflow (JSON object).
     0x12 Plain Workflow { org: String, process: String, version: u32, step: String },
-    /// The `PROCESS.md` of a version with workflows; since feature level 2.
+    /// The `PROCESS.md` of a version with workflows.
     0x13 Plain Source { org: String, process: String, version: u32 },
-    /// The setting `repeated_leases` of the last claim, unless it was always the default (`u32`); since feature level 2.
+    /// The setting `repeated_leases` of the last claim, unless it was always the default (`u32`).
     0x14 Plain LeaseLimit,
-    /// `RulesRow`; since feature level 3.
+    /// `RulesRow`.
     0x15 Rare Rules { org: String, process: String },
-    /// `Gates`, as in the rules, with those that actions imply; since feature level 4.
+    /// `Gates`, as in the rules, with those that actions imply.
     0x16 Rare Gates { org: String, process: String },
-    /// The processes whose open runs have not all seen their gates (a list of `GateReview`); since feature level 4.
+    /// The processes whose open runs have not all seen their gates (a list of `GateReview`).
     0x17 Rare GateReviews,
-    /// `ToolRules`, as in the rules; since feature level 4.
+    /// `ToolRules`, as in the rules.
     0x18 Rare ToolRules { org: String, process: String },
-    /// `ShardPauses`; since feature level 5.
+    /// `ShardPauses`.
     0x19 Rare WritePauses { org: String },
-    /// An empty row: a call of this step has met the pause of this scope. Since feature level 5.
+    /// An empty row: a call of this step has met the pause of this scope.
     0x1a Plain ParkedStep { org: String, scope: String, run: RunId, position: u32 },
-    /// The key of the next `ToolCalls` or `Head` that is searched for old calls; since feature level 5.
+    /// The key of the next `ToolCalls` or `Head` that is searched for old calls.
     0x1e Plain CallBackfill,
-    /// The key of the next run that `reindex` reads; since feature level 2.
+    /// The key of the next run that `reindex` reads.
     0x1f Plain Reindex,
     /// A run's current state (`Head`).
     0x20 Plain Head { run: RunId },
@@ -121,27 +121,27 @@ rows! {
     0x23 Plain DeletedRun { run: RunId },
     /// An empty row for a person who has acted on the run.
     0x24 Plain Participant { run: RunId, person: String },
-    /// An empty row, or `InputFiles`: the file is deleted with the run, although its journal does not cite it. Since feature level 3.
+    /// An empty row, or `InputFiles`: the file is deleted with the run, although its journal does not cite it.
     0x25 Plain AttachedFile { run: RunId, file: FileId },
-    /// The request id that stands for the business key of an open run (`String`); since feature level 3.
+    /// The request id that stands for the business key of an open run (`String`).
     0x26 Rare RunKey { run: RunId },
-    /// The participants of a restricted run (`BTreeSet<Principal>`); since feature level 3.
+    /// The participants of a restricted run (`BTreeSet<Principal>`).
     0x27 Rare Readers { run: RunId },
-    /// Other names of an approver, or those of the person whose assistant started the run (`Vec<String>`); since feature level 3.
+    /// Other names of an approver, or those of the person whose assistant started the run (`Vec<String>`).
     0x28 Rare Aliases { run: RunId, id: String },
-    /// An empty row: the rules of the process exclude people from approvals. Since feature level 3.
+    /// An empty row: the rules of the process exclude people from approvals.
     0x29 Rare FourEyes { org: String, process: String },
-    /// `Marks`; since feature level 3.
+    /// `Marks`.
     0x2a Rare ItemMarks { org: String, run: RunId, position: u32 },
-    /// The writing calls of a step (a list of `CallRow`); since feature level 4.
+    /// The writing calls of a step (a list of `CallRow`).
     0x2b Rare ToolCalls { run: RunId, position: u32 },
-    /// `Doubts` of an open run after a restore; since feature level 4.
+    /// `Doubts` of an open run after a restore.
     0x2c Rare Doubts { run: RunId },
-    /// `Doubts` of a run that a restore has lost, by a digest of the request id that started it; since feature level 4.
+    /// `Doubts` of a run that a restore has lost, by a digest of the request id that started it.
     0x2d Rare LostRun { org: String, request: [u8; 16] },
-    /// `FollowUp`; since feature level 4.
+    /// `FollowUp`.
     0x2e Rare FollowUp { run: RunId },
-    /// An empty row: the run has an open question to this person, or about a work item of theirs. Since feature level 4.
+    /// An empty row: the run has an open question to this person, or about a work item of theirs.
     0x2f Plain Question { org: String, party: Assigned, run: RunId },
     /// The index of ready steps, for all processes and for each. Its rows are empty.
     0x30 Queue Ready { org: String, process: Option<String>, place: WorkKey },
@@ -159,27 +159,27 @@ rows! {
     0x43 Plain LegalHold { run: RunId },
     /// The index of stuck steps. A row is empty, or has `Failures`, `GiveBacks`, or the place of a request to stop the run.
     0x44 Queue Stuck { org: String, cause: StuckCause, place: WorkKey },
-    /// `Access` that names readers or agents, or that of a process with tools by step; since feature level 3.
+    /// `Access` that names readers or agents, or that of a process with tools by step.
     0x45 Plain Limited { org: String, process: String },
-    /// The last run that got its `Readers` (`Option<RunsKey>`); since feature level 3.
+    /// The last run that got its `Readers` (`Option<RunsKey>`).
     0x46 Plain ReaderBackfill { org: String, process: String },
-    /// An empty row for a call that waits for a person, by the time at which it began. Since feature level 5.
+    /// An empty row for a call that waits for a person, by the time at which it began.
     0x47 Queue UnsettledCall { org: String, process: String, place: WorkKey, number: u32 },
-    /// The size of a run's events about tool calls (`u64`); since feature level 5.
+    /// The size of a run's events about tool calls (`u64`).
     0x48 Rare CallBytes { run: RunId },
-    /// The `Plan` of a run with actions, or with approvals that have shown calls; since feature level 5.
+    /// The `Plan` of a run with actions, or with approvals that have shown calls.
     0x49 Rare Plan { run: RunId },
-    /// `ActionRow`; since feature level 5.
+    /// `ActionRow`.
     0x4a Plain Action { run: RunId, number: u32 },
-    /// The number of the action with this step, tool, arguments and copy (`u32`); since feature level 5.
+    /// The number of the action with this step, tool, arguments and copy (`u32`).
     0x4b Plain ActionNumber { run: RunId, digest: [u8; 16] },
-    /// The calls of an earlier action, like `ToolCalls`. Their numbers follow `offset`; since feature level 5.
+    /// The calls of an earlier action, like `ToolCalls`. Their numbers follow `offset`.
     0x4c Plain PastCalls { run: RunId, position: u32, offset: u32 },
-    /// What people have allowed by their answers (`Named<Vec<Granted>>`); since feature level 6.
+    /// What people have allowed by their answers (`Named<Vec<Granted>>`).
     0x4d Rare Waivers { run: RunId },
-    /// `Named<Context>`; since feature level 6.
+    /// `Named<Context>`.
     0x4e Plain ActionContext { run: RunId },
-    /// The names of those who chose the assignee of a work item (`Vec<String>`); since feature level 5.
+    /// The names of those who chose the assignee of a work item (`Vec<String>`).
     0x4f Rare Choosers { run: RunId, item: u32 },
     /// An empty row for a step's timer, by its due time.
     0x50 Queue Timer { at: Timestamp, run: RunId, position: u32, kind: TimerKind },
@@ -195,9 +195,9 @@ rows! {
     0x62 Plain FenceAge { attempt: Attempt },
     /// The `Fences` of one home shard.
     0x63 Plain Fences { home: u16 },
-    /// `HomesRow`; since feature level 2.
+    /// `HomesRow`.
     0x64 Plain Homes,
-    /// The id's present home must free it, up to this `Attempt`; since feature level 2.
+    /// The id's present home must free it, up to this `Attempt`.
     0x65 Plain FreedRequest { org: String, id: String },
     /// An uploaded file (`FileRow`).
     0x70 Plain File { file: FileId },
@@ -208,7 +208,7 @@ rows! {
     0x73 Queue FileExpiry { at: Timestamp, file: FileId },
     /// An empty row: the run of this shard cites the file, which may be in another shard.
     0x74 Plain FileUse { file: FileId, run: RunId },
-    /// When it was deleted (`Timestamp`); the store of uploads still has its bytes; since feature level 2.
+    /// When it was deleted (`Timestamp`); the store of uploads still has its bytes.
     0x75 Plain DeletedFile { file: FileId },
     /// A `Notification` for programs that waits to be sent.
     0x80 Queue Outbox { sequence: u64 },
@@ -216,31 +216,31 @@ rows! {
     0x81 Queue Notice { sequence: u64 },
     /// `LastMessage`; the last message to a receiver of notices.
     0x82 Plain LastMessage { receiver: NoticeReceiver },
-    /// `WebhookMessage`; since feature level 3.
+    /// `WebhookMessage`.
     0x83 Queue WebhookMessage { webhook: WebhookId, sequence: u64 },
-    /// The index that finds the messages of a run that is deleted. Its rows are empty. Since feature level 3.
+    /// The index that finds the messages of a run that is deleted. Its rows are empty.
     0x84 Plain MessageOfRun { run: RunId, webhook: WebhookId, sequence: u64 },
-    /// `WebhookQueue`; since feature level 3.
+    /// `WebhookQueue`.
     0x85 Plain WebhookQueue { webhook: WebhookId },
-    /// A list of `InboundDelivery`, the latest first; since feature level 3.
+    /// A list of `InboundDelivery`, the latest first.
     0x86 Plain Deliveries { webhook: WebhookId, result: DeliveryResult },
-    /// `DeliveryCounts`; since feature level 4.
+    /// `DeliveryCounts`.
     0x87 Plain DeliveryCounts { webhook: WebhookId },
     /// An organization's `Usage`, which counts other rows.
     0x90 Plain Usage { org: String },
-    /// `FigureCursor`; since feature level 2.
+    /// `FigureCursor`.
     0xa0 Plain FigureCursor { org: String },
-    /// The revision up to which a changed run is counted (`u64`); since feature level 2.
+    /// The revision up to which a changed run is counted (`u64`).
     0xa1 Queue Uncounted { org: String, run: RunId },
-    /// `Tally`; since feature level 2.
+    /// `Tally`.
     0xa2 Plain Tally { org: String, process: String, version: u32, day: Timestamp },
-    /// The index of runs with a rejection, an escalation or the like. Its rows are empty. Since feature level 2.
+    /// The index of runs with a rejection, an escalation or the like. Its rows are empty.
     0xa3 Plain Exception { org: String, process: String, place: RunsKey },
-    /// `Days`; since feature level 4.
+    /// `Days`.
     0xa4 Plain Days { org: String },
-    /// The latest times of a schedule: nothing if it has started a run here, or else a `Refusal`; since feature level 3.
+    /// The latest times of a schedule: nothing if it has started a run here, or else a `Refusal`.
     0xb0 Plain ScheduledTime { org: String, trigger: String, time: Timestamp },
-    /// `CounterRow`; since feature level 5, like the next three.
+    /// `CounterRow`.
     0xc0 Plain Counter { counter: CounterId },
     /// One use of a limit's counter (`UseRow`).
     0xc1 Plain CounterUse { id: UseId },
@@ -248,21 +248,21 @@ rows! {
     0xc2 Queue CounterHold { id: UseId },
     /// An empty row for the time at which a use of a limit stops counting.
     0xc3 Queue CounterExpiry { until: Timestamp, id: UseId },
-    /// `Named<LateUse>`, in the shard of its run, until its counter has it; since feature level 6.
+    /// `Named<LateUse>`, in the shard of its run, until its counter has it.
     0xc4 Rare LateUse { id: UseId },
-    /// `Named<RecountRow>`, while limits take in earlier calls; since feature level 6.
+    /// `Named<RecountRow>`, while limits take in earlier calls.
     0xc5 Rare Recount { org: String, process: String },
-    /// The longest period that each changed or removed limit has had (`BTreeMap<String, Span>`); since feature level 6.
+    /// The longest period that each changed or removed limit has had (`BTreeMap<String, Span>`).
     0xc6 Plain FormerPeriods { org: String, process: String },
-    /// The fields of an audit entry about a call that outlast an erasure (JSON object); since feature level 5.
+    /// The fields of an audit entry about a call that outlast an erasure (JSON object).
     0xd0 Plain CallEntry { run: RunId, revision: u64 },
-    /// `ListedCall`, by the revision in which the call began or was refused; since feature level 5.
+    /// `ListedCall`, by the revision in which the call began or was refused.
     0xd1 Plain ListedCall { run: RunId, revision: u64 },
-    /// The index of tool calls, the latest first. Its rows are empty. Since feature level 5.
+    /// The index of tool calls, the latest first. Its rows are empty.
     0xd2 Plain CallList { org: String, facet: CallFacet, place: CallKey },
-    /// The audit log keeps the calls of this erased run; since feature level 5. Nothing, or since level 6 one byte if they are anonymous.
+    /// The audit log keeps the calls of this erased run. Nothing, or one byte if they are anonymous.
     0xd3 Plain ErasedRun { run: RunId },
-    /// `SecretsRow`; since feature level 6, like the next two.
+    /// `SecretsRow`.
     0xd4 Rare CallSecrets { run: RunId, revision: u64 },
     /// An empty row for a word in the arguments of the run's calls.
     0xd5 Plain CallTerm { run: RunId, term: String },
@@ -307,8 +307,8 @@ pub enum Facet {
     Person(String),
     /// Runs with this word or term in their inputs or calls ([`crate::shard::lists::search_index`]).
     Word(String),
-    /// Restricted runs with this participant ([`crate::shard::access::readers`]). Since feature level 3.
+    /// Restricted runs with this participant ([`crate::shard::access::readers`]).
     Reader(Principal),
-    /// Runs in which a call or a proposal was refused ([`crate::shard::people::refused_calls`]). Since feature level 5.
+    /// Runs in which a call or a proposal was refused ([`crate::shard::people::refused_calls`]).
     RefusedCall,
 }

@@ -1,4 +1,4 @@
-//! Records a call that another cluster has announced, as a call of unknown outcome. Since feature level 6.
+//! Records a call that another cluster has announced, as a call of unknown outcome.
 //!
 //! For example, cluster A announces a refund, pays it, and is lost. Its successor records that call in the name of the server. It then
 //! stops its action like any unknown call. If it happened, it is done. If not, the next try creates the next object in the store.

@@ -1,4 +1,4 @@
-//! Masks the [secrets](crate::shard::actions::secrets) of a run's calls in what people read. Since feature level 6.
+//! Masks the [secrets](crate::shard::actions::secrets) of a run's calls in what people read.
 //!
 //! Each change with a secret argument gets a row that says where it is. So a later change of the bindings neither uncovers it, nor
 //! alters a line of a signed export.

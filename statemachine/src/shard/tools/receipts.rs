@@ -1,6 +1,6 @@
 //! Decides who gets a receipt and what it says, and puts it on the record (RECEIPT). The node signs it.
 //!
-//! From feature level 5 on, the journal has an event for each lease in which the holder gets receipts. A claim and a call add it to their
+//! The journal has an event for each lease in which the holder gets receipts. A claim and a call add it to their
 //! own row. Only `quorate_receipt` may need an entry for it, such as after a renewal.
 
 use std::collections::BTreeSet;

@@ -1,4 +1,4 @@
-//! Compares what a step has done with what its rules expect. A model that says "Paid." has proved nothing. Since feature level 5.
+//! Compares what a step has done with what its rules expect. A model that says "Paid." has proved nothing.
 
 use agentprocess::StepIndex;
 use quorate_proto::FeatureLevels;

@@ -1,4 +1,4 @@
-//! Limits what the tool calls of one run store. Since feature level 5.
+//! Limits what the tool calls of one run store.
 
 use quorate_proto::{RunId, codec};
 

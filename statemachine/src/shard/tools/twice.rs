@@ -1,4 +1,4 @@
-//! What the calls of a step say about the mark "possibly done twice". The story of a run has the same rules. Since feature level 5.
+//! What the calls of a step say about the mark "possibly done twice". The story of a run has the same rules.
 
 use quorate_proto::tools::CallOutcome;
 

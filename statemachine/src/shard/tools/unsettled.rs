@@ -1,4 +1,4 @@
-//! The index of the calls that wait for a person, also in runs that have ended. Since feature level 5.
+//! The index of the calls that wait for a person, also in runs that have ended.
 //!
 //! Such a run has no row [`Key::Ended`], like one with a legal hold. So retention does not find it.
 

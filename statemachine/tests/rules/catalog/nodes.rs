@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use quorate_proto::Code;
 use quorate_proto::catalog::{Node, NodeCommand};
+use quorate_statemachine::catalog::read;
 use quorate_statemachine::catalog::rows::AuditAction;
-use quorate_statemachine::catalog::{read};
 
 use super::*;
 

@@ -1,8 +1,8 @@
 //! With `second_person`, nobody alone brings an approval to herself.
 
-use quorate_statemachine::replay;
 use quorate_proto::FeatureLevels;
 use quorate_proto::bindings::Principal;
+use quorate_statemachine::replay;
 use quorate_statemachine::shard::keys::Tag;
 
 use super::*;

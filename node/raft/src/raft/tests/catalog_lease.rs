@@ -116,4 +116,3 @@ async fn a_machine_that_was_suspended_has_no_lease() {
     assert!(can_start(&nodes[2]).await.is_err());
     shut_down(&nodes).await;
 }
-

@@ -27,7 +27,6 @@ fn id_of(subject: &impl serde::Serialize) -> ChangeId {
 }
 
 impl Api {
-    /// Adds none before feature level 4.
     pub async fn note(&self, caller: &Caller, process: &str, what: &str, details: Vec<String>) -> Result<(), Refusal> {
         let id = ChangeId { request: random_bytes()?, body: [0; 16] };
         self.note_once(caller, id, process, AuditNote { what: what.to_owned(), run: None, details }).await

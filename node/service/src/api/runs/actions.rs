@@ -1,4 +1,4 @@
-//! Reads the actions of runs, and what their work items allow (ACTIONS). Below feature level 5 it finds none.
+//! Reads the actions of runs, and what their work items allow (ACTIONS).
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Lists the writing calls of all runs. Since feature level 5.
+//! Lists the writing calls of all runs.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -14,10 +14,10 @@ use quorate_proto::{
     Caller, Command, FeatureLevels, GroupId, JournalPart, PageSize, Query, QueryAnswer, Refusal, RunId, StuckCause,
     StuckList, WorkFilter, WorkListItem, codec,
 };
+use quorate_statemachine::replay::reindex;
 use quorate_statemachine::rights;
 use quorate_statemachine::rights::reads_everything;
 use quorate_statemachine::shard::refuse::run_not_found;
-use quorate_statemachine::replay::reindex;
 
 use super::hold::hide_hold;
 use crate::api::Api;

@@ -151,8 +151,8 @@ fn a_cut_read_has_the_oldest_runs_and_says_so() {
     let read = |limit| open_work::read(&store, &definitions, &scope, 1, now, limit).unwrap();
     assert!(!read(3).is_cut);
     let (document, _) = agentprocess::Document::read_with_workflows(None, CLAIMS.as_bytes(), |_| Ok(())).unwrap();
-    let counts = [(1, query::counts(&store, &definitions, &scope).unwrap())].into();
-    let cut = report(&Versions::from([(1, document.process)]), &scope, counts, Some(&read(2)), Vec::new());
+    let counts = query::process_counts(&store, &definitions, &scope, 1, server.clock.now()).unwrap().versions;
+    let cut = report(&Versions::from([(1, document.process)]), &scope, counts, &read(2), Vec::new());
     assert_eq!(
         answers(&cut)[..2],
         ["Review: 3 runs, the oldest 2 for a median of 4 d", "0 runs: Among the oldest open runs. There can be more"]
@@ -160,4 +160,3 @@ fn a_cut_read_has_the_oldest_runs_and_says_so() {
     assert_eq!(limits(&cut), ["Ages and overdue work cover only the oldest runs: 2 of 3 open steps."]);
     assert!(cut.complete, "asking again does not help");
 }
-

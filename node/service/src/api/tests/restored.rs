@@ -26,8 +26,7 @@ pub(super) fn backup(server: &TestServer) -> Vec<MemoryStore> {
 /// Takes the shards back to `early`. The backup ends with their present state.
 pub(super) fn restore(server: &TestServer, early: &[MemoryStore], keeps_protections: bool) -> Comparison {
     let (later, mut restored) = (backup(server), early.to_vec());
-    let mut comparison =
-        Comparison { keeps_protections, summary: Some("Restored.".to_owned()), ..Comparison::default() };
+    let mut comparison = Comparison { keeps_protections, summary: "Restored.".to_owned(), ..Comparison::default() };
     for shard in early.iter().chain(&later) {
         comparison.find_writers(shard).unwrap();
     }

@@ -441,7 +441,7 @@ fn write_restore_samples(server: &RaftServer) {
     let item = UndoneItem::new(UndoneKind::Message, &org, "gated", "Sent.".to_owned());
     let item = UndoneItem { run: Some(run), repeat: Some(Repeat::RunEnd { webhook: "erp".to_owned() }), ..item };
     put(GROUPS[0], CatalogKey::Undone(1).encode(), codec::encode(&item));
-        put(GROUPS[0], CatalogKey::LimitsRestored(&org, "gated").encode(), codec::encode(&row.at));
+    put(GROUPS[0], CatalogKey::LimitsRestored(&org, "gated").encode(), codec::encode(&row.at));
     let (webhook, command) = (WebhookId::new(&org, "gated", "erp"), Box::new(WebhookCommand::SkipEnd { run }));
     propose(GROUPS[1], Command::Shard(ShardCommand::Webhook { webhook, command }));
     let used = quorate_proto::stores::StoreChange::Use { url: "s3://backup".to_owned(), mark: "5f".to_owned() };

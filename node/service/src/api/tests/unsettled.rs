@@ -13,10 +13,10 @@ use quorate_proto::{Command, Entry, GroupId, Outcome, Reply, RunId};
 use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable, async_trait};
 use quorate_raft::memory::MemoryGroups;
 use quorate_statemachine::Machine;
+use quorate_statemachine::replay::backfill::CALLS_PER_TICK;
 use quorate_statemachine::shard::backlog::Backlogs;
 use quorate_statemachine::shard::keys::{Key, Tag};
 use quorate_statemachine::shard::restored::compare::Comparison;
-use quorate_statemachine::replay::backfill::CALLS_PER_TICK;
 use quorate_statemachine::shard::verify::verify;
 use quorate_statemachine::shard::{read, retention};
 use quorate_statemachine::store::{Read as _, Store as _};
@@ -220,7 +220,8 @@ impl Groups for Upgraded {
     }
 
     async fn propose(&self, group: GroupId, command: Command) -> Result<Outcome, Unavailable> {
-        let entry = Entry { level: self.level.load(Ordering::Relaxed), at: self.local_state(group)?.at, origin: 1, command };
+        let entry =
+            Entry { level: self.level.load(Ordering::Relaxed), at: self.local_state(group)?.at, origin: 1, command };
         let mut store = self.rows.store(group);
         let outcome = self.machine.apply(&mut store, &entry).unwrap();
         self.rows.set_store(group, store);

@@ -229,4 +229,3 @@ fn a_silent_leader_leaves_the_steps_of_the_others() {
         assert!(asked.elapsed() < Duration::from_secs(2));
     });
 }
-

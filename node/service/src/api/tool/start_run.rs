@@ -120,7 +120,7 @@ impl Api {
         }
     }
 
-    /// Installs a version and its workflows in a shard. If it has workflows, its publication has checked the feature level.
+    /// Installs a version and its workflows in a shard.
     async fn install_first(&self, group: GroupId, wanted: InstallVersion) -> Result<(), Refusal> {
         let (org, process) = (&wanted.org, &wanted.process.name);
         let source = self.read(GroupId::Catalog, |state| catalog::source(state, org, process, wanted.version));

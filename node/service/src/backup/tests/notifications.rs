@@ -1,10 +1,10 @@
 //! The ids of notifications after a restore.
 
-use quorate_statemachine::replay;
 use quorate_proto::shard::Notification;
 use quorate_proto::{FeatureLevels, RunId, codec};
+use quorate_statemachine::replay;
 use quorate_statemachine::shard::keys::Key;
-use quorate_statemachine::shard::{outbox};
+use quorate_statemachine::shard::outbox;
 use quorate_statemachine::store::{MemoryStore, Store as _};
 
 use super::*;

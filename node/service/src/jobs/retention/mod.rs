@@ -22,10 +22,10 @@ use quorate_proto::{Command, FeatureLevels, FileId, GroupId, RunId};
 use quorate_raft::groups::{GroupState, run_blocking};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::layout::Layout;
+use quorate_statemachine::replay::backfill;
 use quorate_statemachine::shard::homes::freed_requests;
 use quorate_statemachine::shard::retention as rows;
 use quorate_statemachine::shard::rows::DeletedRun;
-use quorate_statemachine::replay::backfill;
 use quorate_statemachine::store::Fatal;
 
 use super::settings::ARCHIVE;

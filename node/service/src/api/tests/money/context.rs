@@ -1,9 +1,9 @@
 //! What an approval knows around its actions: the tool's definition, names, and refused calls.
 
-use quorate_statemachine::replay;
 use quorate_model::view::actions::ObjectionKind;
 use quorate_proto::FeatureLevels;
 use quorate_proto::money::Money;
+use quorate_statemachine::replay;
 
 use super::amendments::{correct, euros, rule};
 use super::{CENTS, Company, TIERS};

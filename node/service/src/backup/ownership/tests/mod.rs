@@ -121,7 +121,11 @@ impl World {
     async fn restore(&self, id: &str, url: &str) -> TestCluster {
         let family = RelatedBackups::find(&self.backup(), &BackupSearch::default()).await;
         let cluster = TestCluster { source: self.backup().source().await.unwrap(), ..self.cluster(id, url).await };
-        cluster.propose(stores::replace(&family.history)).await;
+        let mut restored = quorate_statemachine::store::MemoryStore::default();
+        stores::put(&mut restored, &family.history);
+        let (key, value) = restored.rows().next().map(|(key, value)| (key.to_vec(), value.to_vec())).unwrap();
+        let keys = key.clone()..[key.as_slice(), &[0]].concat();
+        cluster.propose(Command::ReplaceRows { keys, rows: vec![quorate_proto::StateRow { key, value }] }).await;
         cluster
     }
 

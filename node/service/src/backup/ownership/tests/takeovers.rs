@@ -171,27 +171,15 @@ async fn an_unrelated_owner_keeps_a_shared_store() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn release_0_3_0_is_challenged_and_told_in_its_file() {
+async fn a_cluster_of_0_3_0_must_be_named_and_is_told_in_its_file() {
     let world = World::new();
-    let file = json!({ "cluster": "a", "replaced": [], "challenger": null });
-    world.put_first_file(&file).await;
+    world.put_first_file(&json!({ "cluster": "a", "replaced": [], "challenger": null })).await;
     let new = world.restore("b", OLD).await;
-    let answer = async {
-        sleep(Duration::from_secs(3)).await;
-        assert_eq!(world.first_file().await["challenger"], "b");
-        world.put_first_file(&file).await;
-    };
-    assert_refused(tokio::join!(new.release(TakeoverConsent::None), answer).0, "cluster a still writes there");
-    assert_refused(new.release(TakeoverConsent::None).await, "cluster a has run after the restore");
-    new.release(TakeoverConsent::DataLoss).await.unwrap();
-    assert_eq!(world.first_file().await, json!({ "cluster": "b", "replaced": ["a"], "challenger": null }));
-
-    // Now release 0.3.0 is the restored cluster.
-    let new = new.start().await;
-    world.put_first_file(&json!({ "cluster": "b", "replaced": ["a"], "challenger": "c" })).await;
-    sleep(ROUND).await;
-    assert!(new.acts() && world.first_file().await["challenger"].is_null());
-    world.put_first_file(&json!({ "cluster": "c", "replaced": ["a", "b"], "challenger": null })).await;
-    sleep(ROUND).await;
-    assert!(!new.acts() && world.owner().await == "c");
+    for consent in [TakeoverConsent::None, TakeoverConsent::Replaces("other".to_owned())] {
+        assert_refused(new.release(consent).await, "repeat the command with: --replaces a");
+    }
+    assert_eq!(world.first_file().await["cluster"], "a");
+    new.release(TakeoverConsent::Replaces("a".to_owned())).await.unwrap();
+    assert_eq!(world.first_file().await, json!({ "cluster": "b", "replaced": ["a"] }));
+    assert!(new.start().await.acts());
 }
