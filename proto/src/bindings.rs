@@ -240,12 +240,10 @@ pub enum Signature {
     /// A signature of the Standard Webhooks specification.
     Standard,
     /// `header` has the HMAC-SHA256 of the body. `id` finds the delivery id: a header's name, or a JSON pointer.
-    Hmac {
-        header: String,
-        id: String,
-    },
+    Hmac { header: String, id: String },
     /// The name of a known sender.
     Preset(String),
+    /// A scheme that the bindings spell out.
     Scheme(Box<Scheme>),
 }
 

@@ -92,10 +92,7 @@ pub enum CatalogCommand {
         choices: Option<NoticeChoices>,
     },
     /// Stores the retention rules in the settings of a node.
-    ReportRetention {
-        node: u64,
-        rules: Rules,
-    },
+    ReportRetention { node: u64, rules: Rules },
     /// Confirms the time, or pauses deletion after a jump of the clock. Does nothing while deletion is paused.
     CheckClock {
         /// The confirmed time that the proposer has compared its clock with. If it has changed, the command does nothing.
@@ -128,9 +125,7 @@ pub enum CatalogCommand {
         reason: String,
     },
     /// Sets the catalog's clock back, but not to a time before that of this entry.
-    ResetClock {
-        to: Timestamp,
-    },
+    ResetClock { to: Timestamp },
     /// Stores the name and address by which a person is shown. What is `None` stays as it is.
     NamePerson {
         org: String,
@@ -140,10 +135,7 @@ pub enum CatalogCommand {
         address: Option<String>,
     },
     /// Records a step of a move of request ids, unless another node was faster.
-    MoveHomes {
-        before: HomeMove,
-        after: HomeMove,
-    },
+    MoveHomes { before: HomeMove, after: HomeMove },
     /// Retires one version of a process, or restores it (VERSIONS).
     RetireVersion {
         org: String,
@@ -165,103 +157,42 @@ pub enum CatalogCommand {
     /// Changes nothing. Within [`Self::Once`], it reserves the id of a change that then writes to shards.
     ReserveChange,
     /// Stores what a node has to compare with the others.
-    ReportSettings {
-        node: u64,
-        report: SettingsReport,
-    },
+    ReportSettings { node: u64, report: SettingsReport },
     /// Replaces the bindings of a process, and can publish a version with them.
     SetBindings(Box<SetBindings>),
     /// Takes over the rules of a shard that is ahead of the catalog after a recovery.
     AdoptRules(Box<InstallRules>),
-    Schedule {
-        id: Box<ScheduleId>,
-        command: ScheduleCommand,
-    },
+    /// Changes the state of a schedule.
+    Schedule { id: Box<ScheduleId>, command: ScheduleCommand },
     /// Stores an agent key with the SHA-256 hash of its text.
-    CreateAgentKey {
-        org: String,
-        by: String,
-        key: Box<AgentKey>,
-        hash: [u8; 32],
-    },
+    CreateAgentKey { org: String, by: String, key: Box<AgentKey>, hash: [u8; 32] },
     /// Deletes the agent key with this id.
-    RevokeAgentKey {
-        org: String,
-        by: String,
-        key: String,
-    },
+    RevokeAgentKey { org: String, by: String, key: String },
     /// Records that the agent keys with these ids were used just now.
-    RecordKeyUse {
-        keys: BTreeSet<String>,
-    },
+    RecordKeyUse { keys: BTreeSet<String> },
     /// Stores a change of a protected process, and replies [`CatalogReply::Done`]. Makes it instead if another person has proposed the
     /// same, and one of the two is an owner.
-    ProposeBindings {
-        set: Box<SetBindings>,
-        is_owner: bool,
-    },
+    ProposeBindings { set: Box<SetBindings>, is_owner: bool },
     /// Only adds an entry to the audit log. `process` can be empty.
-    Note {
-        org: String,
-        by: String,
-        process: String,
-        note: Box<AuditNote>,
-    },
+    Note { org: String, by: String, process: String, note: Box<AuditNote> },
     /// Ends the sessions that the person with this identity id has now.
-    EndSessions {
-        org: String,
-        by: String,
-        person: String,
-    },
+    EndSessions { org: String, by: String, person: String },
     /// Marks items in the list of what a restore has undone as skipped, and moves their schedules on.
-    SkipUndone {
-        org: String,
-        by: String,
-        items: BTreeSet<u32>,
-    },
+    SkipUndone { org: String, by: String, items: BTreeSet<u32> },
     /// Stores the `PROCESS.md` that a person hands to those who may publish it, or removes it.
-    Suggest {
-        org: String,
-        process: String,
-        by: String,
-        source: Option<String>,
-    },
+    Suggest { org: String, process: String, by: String, source: Option<String> },
     /// Remembers whether the person with this identity id is an auditor.
-    MarkAuditor {
-        org: String,
-        id: String,
-        is_auditor: bool,
-    },
+    MarkAuditor { org: String, id: String, is_auditor: bool },
     /// An owner accepts the counters of a process after a restore.
-    ConfirmLimits {
-        org: String,
-        process: String,
-        by: String,
-    },
+    ConfirmLimits { org: String, process: String, by: String },
     /// Pauses or resumes writes.
-    ChangePauses {
-        org: String,
-        by: String,
-        change: Box<crate::pauses::PauseChange>,
-    },
+    ChangePauses { org: String, by: String, change: Box<crate::pauses::PauseChange> },
     /// Changes what the cluster remembers of its stores. `org` is empty if a node does that.
-    ChangeStores {
-        org: String,
-        by: String,
-        change: Box<crate::codec::Named<crate::stores::StoreChange>>,
-    },
+    ChangeStores { org: String, by: String, change: Box<crate::codec::Named<crate::stores::StoreChange>> },
     /// [`Self::ImportDraft`] with the bindings that the draft is published with.
-    ImportWithBindings {
-        draft: Box<ImportDraft>,
-        bindings: DraftBindings,
-    },
+    ImportWithBindings { draft: Box<ImportDraft>, bindings: DraftBindings },
     /// [`Self::Suggest`] with the bindings that belong to the text.
-    SuggestWithBindings {
-        org: String,
-        process: String,
-        by: String,
-        suggested: Box<SuggestedFiles>,
-    },
+    SuggestWithBindings { org: String, process: String, by: String, suggested: Box<SuggestedFiles> },
 }
 
 /// An act that leaves no other trace.

@@ -15,7 +15,7 @@ from plant import HERE, PROBE, Mutant, is_condition, text
 from tree_sitter import Language, Node, Parser  # type: ignore[import-not-found]
 
 SHARD = Path("statemachine/src/shard")
-SOURCES = ["tools/**/*.rs", "run/gates.rs", "blocking.rs", "command/take_step.rs"]
+SOURCES = ["tools/**/*.rs", "../replay/backfill.rs", "run/gates.rs", "blocking.rs", "command/take_step.rs"]
 TAKES_PREDICATE = re.compile(r"\.(filter|r?find|any|all|is_some_and|is_none_or)$")
 
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use agentprocess::time::Timestamp;
 use quorate_proto::released_texts::SAME_CALL;
-use quorate_proto::{Code, Command, FeatureLevels, GroupId, Outcome, Refusal, Reply};
+use quorate_proto::{Code, Command, GroupId, Outcome, Refusal, Reply};
 use quorate_statemachine::layout::Layout;
 use quorate_statemachine::shard::topics::Topic;
 use quorate_statemachine::store::{Fatal, Read, Row};

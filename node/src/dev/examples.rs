@@ -14,7 +14,7 @@ use quorate_cli::client::dev_file::OPERATOR;
 use quorate_model::bindings::BindingsFile;
 use quorate_model::shell::quote;
 use quorate_proto::catalog::{CatalogCommand, ImportDraft, SetBindings};
-use quorate_proto::{Command, FeatureLevels, GroupId};
+use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::{Groups, Unavailable};
 use quorate_statemachine::catalog::read;
 use quorate_web::EXAMPLES;

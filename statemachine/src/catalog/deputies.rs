@@ -2,13 +2,13 @@
 
 use agentprocess::time::Timestamp;
 use quorate_proto::catalog::CatalogReply;
-use quorate_proto::{Absence, Assigned, Code, FeatureLevels, Refusal, codec, share_name};
+use quorate_proto::{Absence, Assigned, Code, Refusal, codec, share_name};
 
 use super::apply::CommandResult;
 use super::command::process::ProcessCommand;
 use super::keys::{self, Key, Tag};
 use super::names;
-use super::read::{all_rows, feature_level};
+use super::read::all_rows;
 use super::rows::{AbsenceRow, AuditAction};
 use crate::replay;
 use crate::shard::storage::index::index_form;

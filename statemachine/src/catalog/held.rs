@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::time::Timestamp;
 use quorate_proto::catalog::{AuditNote, CatalogReply};
 use quorate_proto::schedules::ScheduleId;
-use quorate_proto::{Code, Command, Refusal, codec};
+use quorate_proto::{Code, Refusal, codec};
 use serde::{Deserialize, Serialize};
 
 use super::apply::CommandResult;

@@ -1,8 +1,8 @@
 //! The entries of the audit log about a restore or a recovery, its skipped items, its release and the stores. They concern all organizations.
 
+use quorate_proto::ClientInfo;
 use quorate_proto::catalog::AuditNote;
 use quorate_proto::views::AuditAct;
-use quorate_proto::{ClientInfo, FeatureLevels};
 
 use super::command::process::ProcessCommand;
 use super::held::RestoreRow;

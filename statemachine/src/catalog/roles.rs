@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use agentprocess::Process;
-use quorate_proto::FeatureLevels;
 
 /// Longest group id, in bytes.
 const GROUP_BYTES_MAX: usize = 256;

@@ -4,10 +4,9 @@ use quorate_proto::catalog::{AuditNote, CatalogReply};
 use quorate_proto::codec::{self, Named};
 pub use quorate_proto::stores::History;
 use quorate_proto::stores::{StoreChange, WAIVER_RISK};
-use quorate_proto::{Command, StateRow};
 
 use super::command::process::ProcessCommand;
-use super::keys::{self, Key, Tag};
+use super::keys::Key;
 use super::{held, read, restore_log};
 use crate::store::{Fatal, Read, Store};
 

@@ -5,7 +5,7 @@
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
 use quorate_proto::tools::CallOutcome;
-use quorate_proto::{FeatureLevels, RunId, codec};
+use quorate_proto::{RunId, codec};
 
 use super::old_calls;
 use crate::digest::key_after;

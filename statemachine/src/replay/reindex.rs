@@ -2,13 +2,12 @@
 //!
 //! The row [`Key::Reindex`] exists until all runs have them. Until then the shard needs ticks, and each does a part.
 
-use quorate_proto::{FeatureLevels, RunsKey, codec};
+use quorate_proto::{RunsKey, codec};
 
 use crate::digest::key_after;
 use crate::shard::lists::{list, search_index};
 use crate::shard::run::head::Head;
 use crate::shard::storage::keys::{Key, Tag};
-use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Store};
 
 /// A tick stops after this many runs, or this many bytes of inputs, so that it does not block the shard.

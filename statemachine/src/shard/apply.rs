@@ -5,7 +5,7 @@ use std::cell::OnceCell;
 use agentprocess::time::Timestamp;
 use quorate_proto::limits::Needs;
 use quorate_proto::shard::{InstallVersion, Notification, ShardCommand, Write};
-use quorate_proto::{Code, FeatureLevels, Outcome, Refusal, Reply, RequestIdStatus, codec};
+use quorate_proto::{Code, Outcome, Refusal, Reply, RequestIdStatus, codec};
 
 use super::access::readers;
 use super::command::{self, Call};

@@ -10,7 +10,7 @@ use super::run::change::{Change, WriteBatch};
 use super::run::event::Event;
 use super::steps::{give_backs, stuck, unawaited};
 use super::storage::keys::Key;
-use super::storage::{index, read, usage};
+use super::storage::{index, usage};
 use super::{access, actions, figures, restored, tools, webhooks};
 use crate::replay;
 use crate::store::Fatal;

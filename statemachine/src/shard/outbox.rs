@@ -4,14 +4,13 @@
 //! sent ids without one. A notification that they may have sent keeps that id.
 
 use quorate_proto::shard::Notification;
-use quorate_proto::{FeatureLevels, codec};
 use sha2::{Digest as _, Sha256};
 
 use super::run::data::hex;
 use super::storage::keys::Key;
 use super::storage::read;
 use crate::replay;
-use crate::store::{Fatal, Read, Store};
+use crate::store::{Fatal, Read};
 
 /// Returns a notification's id, which is equal for each attempt to send it.
 pub fn id(store: &dyn Read, sequence: u64, notification: &Notification) -> Result<String, Fatal> {

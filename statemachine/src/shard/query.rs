@@ -1,7 +1,6 @@
 //! Answers a query from a shard's state.
 
 use agentprocess::time::Timestamp;
-use quorate_proto::figures::FigureFilter;
 use quorate_proto::shard::FileCheck;
 use quorate_proto::{Caller, FileId, FileInfo, FilePart, Query, QueryAnswer};
 use sha2::{Digest, Sha256};

@@ -9,8 +9,8 @@ use agentprocess::time::Span;
 use quorate_proto::bindings::{Access, InstallRules, Principal, RunRules};
 use quorate_proto::shard::{Action, Decide, ShardCommand};
 use quorate_proto::{
-    Assigned, Caller, Code, FeatureLevels, Grant, Page, PageSize, Query, QueryAnswer, Reassign, RunFilter, RunId,
-    RunListItem, RunSearch, RunState, RunsKey, StuckCause, StuckList, WorkFilter, WorkItemId, WorkKey,
+    Assigned, Caller, Code, Grant, Page, PageSize, Query, QueryAnswer, Reassign, RunFilter, RunId, RunListItem,
+    RunSearch, RunState, RunsKey, StuckCause, StuckList, WorkFilter, WorkItemId, WorkKey,
 };
 use quorate_statemachine::query::answer;
 use quorate_statemachine::shard::access::query::lacks_reader;

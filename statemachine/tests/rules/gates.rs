@@ -5,7 +5,7 @@ use quorate_proto::bindings::{Exclusion, InstallRules, Principal, RunRules};
 use quorate_proto::condition::Condition;
 use quorate_proto::controls::{Gates, InvolvedPeople, Need};
 use quorate_proto::shard::{Action, Decision, ShardCommand};
-use quorate_proto::{Assigned, Caller, Code, FeatureLevels, Grant, Outcome, RunId, StuckCause, StuckList};
+use quorate_proto::{Assigned, Caller, Code, Grant, Outcome, RunId, StuckCause, StuckList};
 use quorate_statemachine::gates::{prove, unchecked_routes};
 use quorate_statemachine::replay;
 use quorate_statemachine::shard::{read, stuck, verify};

@@ -3,7 +3,7 @@
 use agentprocess::FieldType;
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::shard::{Action, ShardCommand};
-use quorate_proto::{Command, Entry, FeatureLevels, InboxQuery, Reply, RunId, RunSearch};
+use quorate_proto::{Command, Entry, InboxQuery, Reply, RunId, RunSearch};
 use quorate_statemachine::replay;
 use quorate_statemachine::replay::reindex::{self, RUNS_PER_TICK};
 use quorate_statemachine::shard::inbox::inbox;

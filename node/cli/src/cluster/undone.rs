@@ -3,7 +3,6 @@
 use anyhow::ensure;
 use clap::Args;
 use quorate_model::admin::{DeletionStatus, ReleaseRequest, RestoreStatus, SkipRequest, UndoneEntry};
-use quorate_proto::FeatureLevels;
 use quorate_proto::stores::WAIVER_RISK;
 use quorate_statemachine::undone::{UndoneKind, UndoneList};
 use reqwest::Method;

@@ -3,15 +3,14 @@
 use agentprocess::json::Value;
 use quorate_proto::bindings::{Bindings, RunRules};
 use quorate_proto::controls::Controls;
-use quorate_proto::inbound::InboundModes;
-use quorate_proto::tools::{EffectRule, ToolRules};
+use quorate_proto::tools::ToolRules;
 
 use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::write::{labels, section, texts};
 use super::{
-    BindingsFile, access, actions, blind, condition, events, four_eyes, gates, inbound, inputs, outbound, protection,
-    receipts, roles, schedules, step_lists, titles, tools,
+    BindingsFile, access, actions, blind, events, four_eyes, gates, inbound, inputs, outbound, protection, receipts,
+    roles, schedules, step_lists, titles, tools,
 };
 
 pub(super) fn read(reader: &mut Reader<'_>, root: &Node<'_>) -> BindingsFile {

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use agentprocess::json::Value;
 use quorate_proto::question::Offer;
 use quorate_proto::released_texts::without_allowed;
-use quorate_statemachine::shard::questions::offers;
 use quorate_views::run::{Run, RunAnswer, Step};
 use quorate_views::work_item::WorkItem;
 use serde::de::Error as _;

@@ -3,13 +3,12 @@
 use agentprocess::time::Timestamp;
 use quorate_env::engine::{Batch, Engine};
 use quorate_proto::{Attempt, Claim, ClientInfo, FileId, GroupId, Reply, Reservation, RunRevision, Usage, codec};
-use quorate_statemachine::catalog;
 use quorate_statemachine::catalog::rows::AuditRow;
 use quorate_statemachine::replay;
 use quorate_statemachine::shard::change::WriteBatch;
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::rows::{FileRow, RequestRow};
-use quorate_statemachine::shard::{self, Definitions, chunks, read, usage};
+use quorate_statemachine::shard::{Definitions, chunks, read, usage};
 use quorate_statemachine::store::{Fatal, Overlay, Read, Store};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

@@ -5,7 +5,7 @@ use std::sync::{Arc, PoisonError};
 
 use quorate_env::engine::keys::MetaKey;
 use quorate_env::engine::{Batch, EngineError, Table, flush};
-use quorate_proto::{FeatureLevels, GroupId, codec};
+use quorate_proto::{GroupId, codec};
 
 use super::groups::RaftGroups;
 use super::message::{Request, Response};

@@ -15,9 +15,8 @@ use std::time::Duration;
 use agentprocess::time::Timestamp;
 use futures_util::future::join_all;
 use quorate_env::clock::Clock;
+use quorate_proto::GroupId;
 use quorate_proto::catalog::CatalogCommand;
-use quorate_proto::{FeatureLevels, GroupId};
-use quorate_statemachine::catalog::read::feature_level;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 

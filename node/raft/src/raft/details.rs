@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-use quorate_proto::{FeatureLevels, GroupId};
+use quorate_proto::GroupId;
 use serde::{Deserialize, Serialize};
 
 use super::groups::RaftGroups;

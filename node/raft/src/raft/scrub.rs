@@ -13,7 +13,7 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_env::engine::keys::{self, MetaKey};
 use quorate_env::engine::{Batch, ScrubLimits, Table};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Command, FeatureLevels, GroupId, codec};
+use quorate_proto::{Command, GroupId, codec};
 use tokio::time::Instant;
 
 use super::group::Group;

@@ -2,10 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
-use quorate_proto::{
-    Caller, CallerKind, Code, FeatureLevels, FileId, Grant, GroupId, Query, QueryAnswer, Refusal, RunId,
-};
+use quorate_proto::ask::{self};
+use quorate_proto::{Caller, CallerKind, Code, FileId, Grant, GroupId, Refusal, RunId};
 use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::rights::{Allowed, Right, read_all, read_run};
 use quorate_statemachine::shard::access::may_hide_runs;

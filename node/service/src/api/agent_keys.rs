@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorate_proto::agent_keys::{IDENTITY_PREFIX, TOKEN_PREFIX};
 use quorate_proto::catalog::CatalogCommand;
-use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Refusal};
+use quorate_proto::{Caller, Command, GroupId, Refusal};
 use quorate_statemachine::catalog::agent_keys::{self, AgentKeyRow};
 use quorate_statemachine::catalog::bindings;
 use sha2::{Digest, Sha256};

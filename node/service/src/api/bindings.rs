@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 use quorate_proto::bindings::{Bindings, InstallRules};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Command, FeatureLevels, GroupId, Refusal};
+use quorate_proto::{Command, GroupId, Refusal};
 use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::shard::rules;
 

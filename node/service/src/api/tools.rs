@@ -4,7 +4,6 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use agentprocess::json;
-use quorate_proto::FeatureLevels;
 use serde::{Deserialize, Serialize};
 
 use super::calls::schema::Schema;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
-use quorate_proto::{Capacity, Query, QueryAnswer, ReachedLimit, Refusal, Usage, UsageLimit};
+use quorate_proto::ask::{self};
+use quorate_proto::{Capacity, ReachedLimit, Refusal, Usage, UsageLimit};
 use tokio::time::Instant;
 
 use super::Api;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::time::Timestamp;
 use quorate_model::bindings::stricter;
-use quorate_proto::{FeatureLevels, GroupId};
+use quorate_proto::GroupId;
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::divergence::Divergence;
 use quorate_statemachine::catalog::held::{self, RestoreRow, SourceRow};

@@ -12,11 +12,11 @@ use futures_util::{StreamExt as _, stream};
 use quorate_env::engine::{Batch, Engine, Table, keys};
 use quorate_proto::limits::Announcement;
 use quorate_proto::stores::History;
-use quorate_proto::{FeatureLevels, GroupId, RunId};
+use quorate_proto::{GroupId, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::held::{RestoreRow, SourceRow, is_held, restore_row};
 use quorate_statemachine::catalog::restore::{adopt_rules, total_shards};
-use quorate_statemachine::catalog::{read, stores};
+use quorate_statemachine::catalog::stores;
 use quorate_statemachine::shard::restored::announcements::{self, CallObjects, ForeignObject, FoundObjects};
 use quorate_statemachine::store::{Fatal, Overlay};
 

@@ -12,7 +12,6 @@ use quorate_raft::raft::{GroupRestore, OpenError, RestoredGroup, StoreInfo, forc
 use quorate_statemachine::catalog::held::RestoreRow;
 use quorate_statemachine::catalog::restore::{adopt_rules, forget_nodes, missing_rules, total_shards};
 use quorate_statemachine::shard::install_rules;
-use quorate_statemachine::shard::outbox;
 use quorate_statemachine::store::{Fatal, Overlay};
 use quorate_statemachine::undone::UndoneList;
 

@@ -9,7 +9,7 @@ use agentprocess::time::Timestamp;
 use quorate_env::clock::Clock;
 use quorate_env::live::Live;
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{ApprovalReview, Assigned, Command, FeatureLevels, GroupId};
+use quorate_proto::{ApprovalReview, Assigned, Command, GroupId};
 use quorate_raft::groups::{GroupState, Groups};
 use quorate_statemachine::catalog::auditors::{self, Auditors};
 use quorate_statemachine::catalog::deputies::deputy_at;

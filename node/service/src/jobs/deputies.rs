@@ -8,7 +8,7 @@ use std::time::Duration;
 use agentprocess::time::Timestamp;
 use quorate_env::clock::Clock;
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Command, FeatureLevels, GroupId};
+use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::{GroupState, Groups};
 use quorate_statemachine::catalog::deputies::{absent_at, deputy_at, named_by};
 use quorate_statemachine::catalog::names::alias;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_env::clock::Clock;
 use quorate_env::live::Live;
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Command, FeatureLevels, GroupId};
+use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::{GroupState, Groups};
 use quorate_statemachine::shard::{Definitions, figures, usage};
 

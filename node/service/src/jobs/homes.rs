@@ -21,7 +21,7 @@ use quorate_model::admin::RequestIdMove;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::homes::{HomeMove, HomesCommand, LeavingIds, MovedId, ShardHomes};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Command, FeatureLevels, GroupId, Reply};
+use quorate_proto::{Command, GroupId, Reply};
 use quorate_raft::groups::Groups;
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::catalog::restore::total_shards;

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use quorate_proto::counters::{CounterAnswer, CounterCommand, CounterQuery};
 use quorate_proto::limits::{Fate, Hold, UseId};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Command, FeatureLevels, GroupId};
+use quorate_proto::{Command, GroupId};
 use quorate_statemachine::shard::limits::{counters, late, recount};
 
 use crate::api::Api;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Command, FeatureLevels, GroupId};
+use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::{GroupState, Groups, Unavailable};
 use quorate_statemachine::catalog::restore::missing_rules;
 use quorate_statemachine::catalog::{bindings, pauses};

@@ -7,9 +7,9 @@ use quorate_model::admin::ActionLimits;
 use quorate_model::bindings::limit_usage;
 use quorate_model::view::instruction::in_utc;
 use quorate_model::view::shown::{AnyFormat, FormatWithTitles};
+use quorate_proto::Code;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::tools::ToolRules;
-use quorate_proto::{Code, FeatureLevels};
 use quorate_statemachine::catalog::{bindings, limits, read};
 use quorate_statemachine::store::{Fatal, Read};
 

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::time::{Span, Timestamp};
 use quorate_model::admin::{CreateKeyRequest, CreatedKey, KeyList, KeyRights, ListedKey, RevokedKey};
+use quorate_proto::Code;
 use quorate_proto::agent_keys::START;
 use quorate_proto::agent_keys::{AgentKey, TOKEN_PREFIX};
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
-use quorate_proto::{Code, FeatureLevels};
 use quorate_statemachine::catalog::agent_keys::{self, AgentKeyRow, created_before};
 use quorate_statemachine::catalog::{bindings, names};
 use quorate_statemachine::rights;

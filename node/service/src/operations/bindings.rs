@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_model::admin::{Applied, ApplyRequest, BindingsQuery};
 use quorate_proto::catalog::{CatalogReply, ChangeId};
-use quorate_proto::{Caller, Code, FeatureLevels, Refusal};
+use quorate_proto::{Caller, Code, Refusal};
 use quorate_raft::groups::{GroupState, run_blocking};
 use quorate_statemachine::catalog::bindings::Proposal;
 use quorate_statemachine::catalog::{bindings, executed, read};

@@ -8,7 +8,7 @@ use quorate_model::bindings::{self as file, BindingsFile, Context};
 use quorate_proto::agent_keys::IDENTITY_PREFIX;
 use quorate_proto::bindings::{Access, Principal, RunRules};
 use quorate_proto::catalog::{ImportDraft, SetBindings};
-use quorate_proto::{Caller, CallerKind, Code, FeatureLevels, Refusal};
+use quorate_proto::{Caller, CallerKind, Code, Refusal};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read::{self, VersionRow};
 use quorate_statemachine::catalog::{agent_keys, bindings, refuse_changed_draft};

@@ -12,7 +12,7 @@ use quorate_proto::actions::ActionsOf;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Decide, Decision};
 use quorate_proto::tools::{self, Settled, Settlement};
-use quorate_proto::{Caller, Code, FeatureLevels, Grant, Refusal, Reply, RunId, WorkItemId};
+use quorate_proto::{Caller, Code, Grant, Refusal, Reply, RunId, WorkItemId};
 use quorate_statemachine::shard::actions::correction;
 use quorate_statemachine::shard::refuse::run_not_found;
 

@@ -1,9 +1,9 @@
 //! Ends a claim whose holder hangs or is gone (CLAIM-GIVE-BACK).
 
 use quorate_model::admin::{EndClaimRequest, EndedClaim, FoundRun};
+use quorate_proto::RunId;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
-use quorate_proto::{FeatureLevels, RunId};
 use quorate_statemachine::shard::refuse::{claimed_by_another_holder, not_claimed, run_not_found};
 
 use super::runs::check_reason;

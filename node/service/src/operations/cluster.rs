@@ -12,7 +12,7 @@ use quorate_model::admin::{
 };
 use quorate_proto::catalog::{CatalogCommand, ChangeId, NodeCommand};
 use quorate_proto::released_texts::ADD_AGAIN_ADVICE;
-use quorate_proto::{Caller, Code, FeatureLevels};
+use quorate_proto::{Caller, Code};
 use quorate_raft::groups::Unavailable;
 
 use super::{OperationError, Operations, ServerOperator, StatusReader};

@@ -3,7 +3,7 @@
 use agentprocess::time::{Span, Timestamp};
 use quorate_model::admin::{AbsentPerson, DeputyList, RemoveDeputyRequest, SetDeputyRequest, read_time};
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
-use quorate_proto::{Absence, Assigned, Caller, Code, FeatureLevels};
+use quorate_proto::{Absence, Assigned, Caller, Code};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::deputies::{absences, deputy_at};
 use quorate_statemachine::catalog::names::label;

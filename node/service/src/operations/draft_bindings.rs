@@ -4,7 +4,7 @@ use agentprocess::{Document, hex};
 use quorate_model::admin::{Applied, BindingsOfDraft};
 use quorate_model::bindings::{BindingsFile, weaker_rules};
 use quorate_proto::catalog::{DraftBindings, ImportDraft, SetBindings};
-use quorate_proto::{Caller, Code, FeatureLevels, Refusal, codec};
+use quorate_proto::{Caller, Code, Refusal, codec};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::{bindings, read};
 use sha2::{Digest as _, Sha256};

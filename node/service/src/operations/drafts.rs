@@ -5,8 +5,8 @@ use agentprocess::{CHECK_PROFILE, Document, Issue, PARALLEL_PROFILE, ServerCapab
 use quorate_model::admin::{BindingsOfDraft, Draft, DraftPage, ImportQuery, PageQuery, RoleToBind};
 use quorate_model::bindings::{BindingsFile, unapproved_writes};
 use quorate_model::line_ends;
+use quorate_proto::Code;
 use quorate_proto::catalog::{CatalogCommand, ChangeId, ImportDraft};
-use quorate_proto::{Code, FeatureLevels};
 use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::catalog::names::label;
 use quorate_statemachine::catalog::read::{self, DraftRow, VersionRow};

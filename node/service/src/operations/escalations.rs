@@ -14,7 +14,7 @@ use quorate_model::admin::{
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::question::Answer;
 use quorate_proto::shard::Action;
-use quorate_proto::{Code, FeatureLevels, Refusal, WorkItemId};
+use quorate_proto::{Code, Refusal, WorkItemId};
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::questions::table::Denial;
 use sha2::{Digest, Sha256};

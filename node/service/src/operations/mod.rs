@@ -65,7 +65,7 @@ use agentprocess::{Document, Issue, json};
 use quorate_env::live::Live;
 use quorate_model::admin::NodeDiagnostics;
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId};
-use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Refusal, Reply};
+use quorate_proto::{Caller, Command, GroupId, Refusal, Reply};
 use quorate_raft::groups::{GroupState, Unavailable};
 use quorate_statemachine::rights;
 use quorate_statemachine::store::Fatal;

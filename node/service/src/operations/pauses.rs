@@ -4,7 +4,7 @@ use quorate_model::admin::{ListedPause, WritePauseList, WritesChange, WritesChan
 use quorate_proto::agent_keys::IDENTITY_PREFIX;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::pauses::{PauseChange, PauseScope};
-use quorate_proto::{Code, FeatureLevels, Refusal};
+use quorate_proto::{Code, Refusal};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::names::label;
 use quorate_statemachine::catalog::{agent_keys, bindings, pauses, read};

@@ -6,7 +6,7 @@ use quorate_proto::catalog::{CatalogCommand, ChangeId, SuggestedBindings, Sugges
 use quorate_proto::comment::{COMMENT_CHARS_MAX, Comment, Question};
 use quorate_proto::shard::{Action, Decide, Decision, Notification, ShardCommand};
 use quorate_proto::views::NoticeDetails;
-use quorate_proto::{Assigned, Code, Command, FeatureLevels, GroupId, RunId, ShardedId};
+use quorate_proto::{Assigned, Code, Command, GroupId, RunId, ShardedId};
 use quorate_statemachine::catalog::suggestions::{self, Suggestion};
 use quorate_statemachine::shard::run::notices::Receivers;
 use quorate_views::View as _;

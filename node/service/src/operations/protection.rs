@@ -6,7 +6,7 @@ use quorate_model::bindings::{BindingsFile, changed_steps, weaker_rules};
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId, SetBindings};
 use quorate_proto::shard::{Notification, ShardCommand};
 use quorate_proto::views::NoticeDetails;
-use quorate_proto::{Caller, CallerKind, Code, Command, FeatureLevels, GroupId, Refusal, RunId, ShardedId};
+use quorate_proto::{Caller, CallerKind, Code, Command, GroupId, Refusal, RunId, ShardedId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::bindings::{self, Proposal};
 use quorate_statemachine::catalog::read;

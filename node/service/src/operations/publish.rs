@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_model::admin::{MapRequest, PublishRequest, Published, Version};
 use quorate_model::bindings::BindingsFile;
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId, SetBindings};
-use quorate_proto::{Caller, CallerKind, FeatureLevels};
+use quorate_proto::{Caller, CallerKind};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::roles::issues as role_issues;
 use quorate_statemachine::catalog::{bindings, executed, read, refuse_changed_draft};

@@ -10,7 +10,7 @@ use quorate_model::admin::{
 };
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
-use quorate_proto::{Assigned, Caller, Code, FeatureLevels, Reassign, Refusal, WorkItemId, share_name};
+use quorate_proto::{Assigned, Caller, Code, Reassign, Refusal, WorkItemId, share_name};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::names::{alias, label};
 use quorate_statemachine::catalog::{deputies, read};

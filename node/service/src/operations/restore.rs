@@ -7,7 +7,7 @@ use quorate_model::admin::{DeletionStatus, ReleaseRequest, RestoreStatus, SkipRe
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::webhooks::{WebhookCommand, WebhookId};
-use quorate_proto::{Code, Command, FeatureLevels, GroupId};
+use quorate_proto::{Code, Command, GroupId};
 use quorate_statemachine::catalog::held;
 use quorate_statemachine::undone::{Repeat, UndoneItem};
 

@@ -11,7 +11,7 @@ use quorate_model::admin::{
     ChecklistScope, ErrorDetails, RestoreChecklist, RestoreTask, RestoreTaskKind as Kind, RestoredQuery, UnsettledQuery,
 };
 use quorate_proto::question::QuestionKind;
-use quorate_proto::{Code, FeatureLevels, Refusal};
+use quorate_proto::{Code, Refusal};
 use quorate_raft::blocker::BlockReason;
 use quorate_statemachine::catalog::{bindings, held, pauses, read, restore_log};
 use quorate_statemachine::rights;

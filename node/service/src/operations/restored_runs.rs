@@ -6,7 +6,7 @@ use quorate_model::admin::{
 };
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
-use quorate_proto::{Code, FeatureLevels, Refusal, RunId};
+use quorate_proto::{Code, Refusal, RunId};
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::restored::check_confirmable;
 

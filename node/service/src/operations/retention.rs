@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use agentprocess::time::Span;
 use quorate_model::admin::{DeletionStatus, ExpiredProcess, PauseDeletionRequest, RetentionPreview, RetentionTimes};
+use quorate_proto::Caller;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::retention::ExpiredRuns;
-use quorate_proto::{Caller, FeatureLevels, GroupId};
-use quorate_statemachine::catalog::held;
 
 use super::runs::check_reason;
 use super::{Auditor, OperationError, Operations, ServerOperator};

@@ -8,7 +8,7 @@ use quorate_model::admin::{
 use quorate_proto::bindings::Principal;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::shard::Action;
-use quorate_proto::{Code, FeatureLevels, RunAccess, RunId};
+use quorate_proto::{Code, RunAccess, RunId};
 use quorate_statemachine::catalog::{bindings, names, read};
 use quorate_statemachine::rights::{self, Allowed};
 use quorate_statemachine::shard::refuse::run_not_found;

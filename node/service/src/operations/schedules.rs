@@ -3,9 +3,9 @@
 use agentprocess::time::Timestamp;
 use quorate_model::admin::{ScheduleHistoryItem, ScheduleList, ScheduleStatus, ScheduleTime, ScheduledRun};
 use quorate_model::schedule::{COUNTED_MAX, CronSchedule, check, inputs_at};
+use quorate_proto::Code;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::schedules::{ScheduleCommand, ScheduleId, TimeOutcome};
-use quorate_proto::{Code, FeatureLevels};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::names::label;
 use quorate_statemachine::catalog::read;

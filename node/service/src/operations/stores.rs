@@ -1,10 +1,10 @@
 //! The decisions of operators about the stores in the cluster's history.
 
 use quorate_model::admin::{MoveRequest, MovedAnnouncements, ReclaimRequest, Reclaimed, StoreWaiver, WaiveRequest};
+use quorate_proto::Code;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::codec::Named;
 use quorate_proto::stores::{KnownStore, StoreChange, WAIVER_RISK, store_key};
-use quorate_proto::{Code, FeatureLevels, GroupId};
 use quorate_statemachine::catalog::stores;
 
 use super::{OperationError, Operations, ServerOperator};

@@ -3,7 +3,7 @@
 use quorate_model::admin::FoundRun;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
-use quorate_proto::{Code, FeatureLevels, Refusal, WorkItemId};
+use quorate_proto::{Code, Refusal, WorkItemId};
 
 use super::{Human, OperationError, Operations, typed};
 

@@ -3,7 +3,7 @@
 use quorate_model::admin::{PageQuery, ProcessItem, ProcessPage, Version, VersionPage};
 use quorate_model::bindings::unapproved_writes;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
-use quorate_proto::{Caller, Code, FeatureLevels};
+use quorate_proto::{Caller, Code};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::catalog::names::label;

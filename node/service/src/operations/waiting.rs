@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use quorate_model::admin::RestoredQuery;
-use quorate_proto::{FeatureLevels, GroupId};
+use quorate_proto::GroupId;
 use quorate_statemachine::catalog::{held, pauses, restore_log};
 
 use super::action_limits::unconfirmed_limits;

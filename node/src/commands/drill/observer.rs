@@ -7,7 +7,6 @@ use anyhow::{bail, ensure};
 use quorate_cli::output::suggestion::suggest;
 use quorate_cli::output::terminal::line;
 use quorate_model::admin::{ClusterStatus, NodeStatus};
-use quorate_proto::FeatureLevels;
 use reqwest::Method;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;

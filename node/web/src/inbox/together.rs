@@ -9,7 +9,7 @@ use axum::extract::{Query, State};
 use axum::response::Response;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_model::view::allowed::Sums;
-use quorate_proto::{FeatureLevels, InboxItem, WorkItemId};
+use quorate_proto::{InboxItem, WorkItemId};
 use quorate_service::api::Names;
 use quorate_service::operations::Human;
 use quorate_statemachine::catalog::bindings;

@@ -7,7 +7,7 @@ use axum::response::Redirect;
 use quorate_model::admin::{FoundRun, StopRequest};
 use quorate_model::view::offer_of;
 use quorate_proto::question::Offer;
-use quorate_proto::{FeatureLevels, Refusal, RunId};
+use quorate_proto::{Refusal, RunId};
 use quorate_service::operations::typed;
 use serde::Deserialize;
 use serde_json::json;

@@ -10,7 +10,7 @@ use axum::routing::get;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::{FoundRun, RunQuery};
 use quorate_model::sentence::quantity;
-use quorate_proto::{FeatureLevels, Refusal, RunCount, RunId};
+use quorate_proto::{Refusal, RunCount, RunId};
 use quorate_service::api::envelope::invalid;
 use quorate_service::operations::typed;
 use quorate_statemachine::shard::lists::call_terms::TERMS_PER_CALL_MAX;

@@ -2,7 +2,7 @@
 
 use agentprocess::time::Timestamp;
 use quorate_proto::catalog::{CatalogReply, KeyChange};
-use quorate_proto::{Code, FeatureLevels, Refusal, codec};
+use quorate_proto::{Code, Refusal, codec};
 
 use super::process::ProcessCommand;
 use crate::catalog::apply::CommandResult;

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::catalog::{CatalogReply, NoticeChoices};
-use quorate_proto::{Code, FeatureLevels, Refusal, codec};
+use quorate_proto::{Code, Refusal, codec};
 
 use crate::catalog::apply::CommandResult;
 use crate::catalog::keys::{self, Key};

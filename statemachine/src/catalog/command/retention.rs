@@ -3,7 +3,7 @@
 use agentprocess::time::Timestamp;
 use quorate_proto::catalog::CatalogReply;
 use quorate_proto::retention::Rules;
-use quorate_proto::{FeatureLevels, RunId, codec};
+use quorate_proto::{RunId, codec};
 
 use super::process::ProcessCommand;
 use crate::catalog::keys::{self, Key, Tag};

@@ -1,7 +1,6 @@
 //! Keeps questions and their answers as 0.4.0 does: as text keys in the run's [`Plan`], such as `limit daily KEY` and `skip 3`.
 
 use agentprocess::StepIndex;
-use quorate_proto::FeatureLevels;
 use quorate_proto::question::{Breach, Question, StopCause};
 
 use super::notes;
@@ -13,7 +12,6 @@ use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::event::Event;
 use crate::shard::run::gates::Facts;
 use crate::shard::run::head::StepHead;
-use crate::shard::storage::read;
 use crate::store::Fatal;
 
 const SKIP: &str = "skip ";

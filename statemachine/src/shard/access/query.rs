@@ -3,7 +3,7 @@
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::actions::ActionsOf;
-use quorate_proto::figures::{FigureCounts, FigureScope, ProcessCounts};
+use quorate_proto::figures::{FigureScope, ProcessCounts};
 use quorate_proto::{Caller, FileId, Page, Query, QueryAnswer, RunId, StuckList};
 
 use super::{RunVisibility, has_restricted, may_hide_runs, may_read};

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use quorate_proto::bindings::{Access, Principal};
-use quorate_proto::{Assigned, FeatureLevels, RunId, RunsKey, codec};
+use quorate_proto::{Assigned, RunId, RunsKey, codec};
 
 use crate::replay;
 use crate::shard::lists::list::listed_head;

@@ -10,7 +10,7 @@ use agentprocess::json::{Object, Value};
 use quorate_proto::actions::ActionRule;
 use quorate_proto::condition::at;
 use quorate_proto::tools::{ToolCall, ToolRules};
-use quorate_proto::{Code, FeatureLevels, Refusal, codec};
+use quorate_proto::{Code, Refusal, codec};
 
 use super::context::Context;
 use super::plan::{self, Action, Plan};
@@ -27,7 +27,6 @@ use crate::shard::run::change::Change;
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::event::{Amendment, Correction, Shown, ToolEvent};
 use crate::shard::run::gates::{self, Facts};
-use crate::shard::storage::read;
 use crate::shard::tools::conceal::ACTION_BYTES_MAX;
 use crate::shard::tools::event;
 use crate::store::Fatal;

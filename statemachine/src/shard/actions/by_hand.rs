@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
 use agentprocess::json::Value;
-use quorate_proto::FeatureLevels;
 use quorate_proto::question::{Question, StopCause};
 use quorate_proto::tools::ToolCall;
 
@@ -18,7 +17,6 @@ use crate::replay;
 use crate::shard::rules;
 use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::shard::tools::Calls;
 use crate::store::Fatal;
 

@@ -7,14 +7,12 @@
 //! The maker also says where it would send the call. The entry has that after the hash, on a line of its own.
 
 use agentprocess::json::Value;
-use quorate_proto::FeatureLevels;
 use quorate_proto::question::{DefinitionDoubt, MovedDestination};
 use quorate_views::actions::Definition;
 
 use super::context::Context;
 use crate::replay;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::store::Fatal;
 
 const SAME: &str = "same:";

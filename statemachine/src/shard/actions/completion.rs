@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::Object;
 use agentprocess::{Process, StepIndex, StepKind, Target};
-use quorate_proto::FeatureLevels;
 use quorate_proto::released_texts::ACTIONS_ISSUE;
 use quorate_proto::tools::ToolRules;
 use quorate_views::texts::OR_ESCALATE;
@@ -19,7 +18,6 @@ use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::shard::tools::event;
 use crate::store::Fatal;
 

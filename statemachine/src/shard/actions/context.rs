@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use agentprocess::StepIndex;
 use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
+use quorate_proto::RunId;
 use quorate_proto::codec::{self, Named};
 use quorate_proto::tools::ToolCall;
-use quorate_proto::{FeatureLevels, RunId};
 use serde::{Deserialize, Serialize};
 
 use crate::replay;

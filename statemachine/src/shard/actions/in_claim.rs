@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
 use agentprocess::json::Value;
-use quorate_proto::FeatureLevels;
 use quorate_proto::tools::{ToolRule, ToolRules};
 use quorate_views::Raw;
 use quorate_views::claim::{ActionDecision, DecidedAction, OpenAction, StepActions};
@@ -15,7 +14,6 @@ use super::{secrets, state};
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::event::{Event, Record, ToolEvent};
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::store::Fatal;
 
 /// Maximum size of the arguments in all decisions of a claim. Further actions have only their number and their tool.

@@ -9,13 +9,13 @@ use agentprocess::StepIndex;
 use agentprocess::json::Value;
 use quorate_proto::actions::ActionRule;
 use quorate_proto::checks::Check;
+use quorate_proto::codec;
 use quorate_proto::condition::{Relation, at, split_need_path};
 use quorate_proto::controls::Need;
 use quorate_proto::reading::Finding;
 use quorate_proto::tiers::Tier;
 use quorate_proto::tools::{ToolCall, ToolRules};
 use quorate_proto::views::Reason;
-use quorate_proto::{FeatureLevels, codec};
 use sha2::{Digest, Sha256};
 
 use super::context::Context;
@@ -24,7 +24,6 @@ use super::sentences::EvaluatedCheck;
 use crate::replay;
 use crate::shard::rules;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::shard::tools::objection::Violation;
 use crate::store::Fatal;
 

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
 use agentprocess::json::Value;
-use quorate_proto::FeatureLevels;
 use quorate_proto::actions::ActionRule;
 use quorate_proto::question::{Answer, EarlierEffect, EarlierEffects, Question, QuestionKind};
 use quorate_proto::tools::{CallOutcome, ToolCall, ToolRule, ToolRules, Try};
@@ -22,7 +21,6 @@ use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::Event;
 use crate::shard::run::gates::{self, Facts};
-use crate::shard::storage::read;
 use crate::shard::tools::calls::holder;
 use crate::shard::tools::check::CALLS_MAX;
 use crate::shard::tools::{CallRow, Calls, NewCall, receipts};

@@ -2,8 +2,8 @@
 
 use agentprocess::StepIndex;
 use agentprocess::json::{Value, canonical};
+use quorate_proto::codec;
 use quorate_proto::tools::{ToolCall, ToolRules, Try};
-use quorate_proto::{FeatureLevels, codec};
 use quorate_views::texts::OR_ESCALATE;
 use sha2::{Digest, Sha256};
 
@@ -15,7 +15,6 @@ use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates::Facts;
 use crate::shard::storage::keys::Key;
-use crate::shard::storage::read;
 use crate::shard::tools::calls::WHOLE_CLAIM;
 use crate::shard::tools::conceal::ACTION_BYTES_MAX;
 use crate::shard::tools::objection::Objection;

@@ -6,7 +6,6 @@ use std::fmt::Write as _;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::{Process, StepIndex};
-use quorate_proto::FeatureLevels;
 use quorate_proto::controls::{Gates, Need};
 use quorate_proto::money::{AmountRule, Money};
 use quorate_proto::question::Question;
@@ -24,7 +23,6 @@ use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Shown, ToolEvent};
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::shard::tools::{Calls, event};
 use crate::store::Fatal;
 

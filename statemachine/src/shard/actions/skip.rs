@@ -4,7 +4,6 @@
 //! the other seven are made. An action whose call has begun is skipped by settling that call.
 
 use agentprocess::{Next, StepIndex, StepKind, Work};
-use quorate_proto::FeatureLevels;
 
 use super::plan::{Action, ActionRow, Plan};
 use super::state::State;
@@ -14,7 +13,6 @@ use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::shard::tools;
 use crate::store::Fatal;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use agentprocess::json::Value;
+use quorate_proto::codec;
 use quorate_proto::tools::{ToolCall, ToolRules};
-use quorate_proto::{FeatureLevels, codec};
 use quorate_views::held_call::HeldCallInputs;
 
 use crate::replay;

@@ -9,8 +9,8 @@ use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
 use quorate_proto::controls::Need;
 use quorate_proto::question::{Answer, QuestionKind};
+use quorate_proto::share_name;
 use quorate_proto::views::{AuditEntry, CallConsent, RecordedRule};
-use quorate_proto::{FeatureLevels, share_name};
 use quorate_views::Raw;
 
 use crate::replay;
@@ -19,7 +19,6 @@ use crate::shard::people::four_eyes;
 use crate::shard::questions::waivers::{StoredAnswer, Waivers};
 use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::shard::tools::announced;
 use crate::store::Fatal;
 

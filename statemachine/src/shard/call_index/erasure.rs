@@ -5,7 +5,7 @@
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::views::{AuditEntry, CallConsent, RecordedRule};
-use quorate_proto::{FeatureLevels, RunId, codec};
+use quorate_proto::{RunId, codec};
 
 use super::entries;
 use crate::key_bytes::range;

@@ -17,8 +17,8 @@ pub mod rows;
 use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
+use quorate_proto::RunId;
 use quorate_proto::views::RecordedRule;
-use quorate_proto::{FeatureLevels, RunId};
 use quorate_views::Lenient;
 
 use self::consents::Consents;
@@ -27,7 +27,6 @@ use super::run::change::{Change, WriteBatch};
 use super::run::event::{Event, JournalRow, ToolEvent};
 use super::run::head::Head;
 use super::storage::keys::{Key, Tag};
-use super::storage::read;
 use super::tools::Calls;
 use super::tools::calls::CallKind;
 use crate::replay;

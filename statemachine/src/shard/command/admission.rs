@@ -1,10 +1,10 @@
 //! The last check before a call is recorded: the limits across runs, and its announcement.
 
 use agentprocess::time::Span;
+use quorate_proto::Reply;
 use quorate_proto::limits::Clearance;
 use quorate_proto::question::Question;
 use quorate_proto::shard::Token;
-use quorate_proto::{FeatureLevels, Reply};
 
 use super::{Call, CommandResult, give_back};
 use crate::replay;
@@ -14,7 +14,6 @@ use crate::shard::questions::ask::ask;
 use crate::shard::refuse::CommandError;
 use crate::shard::run::change::Change;
 use crate::shard::steps::give_backs;
-use crate::shard::storage::read;
 use crate::shard::tools::NewCall;
 use crate::store::Fatal;
 

@@ -1,7 +1,7 @@
 //! `cancel` (§3.5).
 
 use quorate_proto::question::{Question, StopCause};
-use quorate_proto::{CallerKind, FeatureLevels, RunId};
+use quorate_proto::{CallerKind, RunId};
 
 use super::{Call, CommandResult};
 use crate::replay;
@@ -10,7 +10,6 @@ use crate::shard::questions::ask;
 use crate::shard::run::advance::end;
 use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::shard::tools::{CallRow, unsettled};
 use crate::shard::{refuse, restored};
 use crate::store::Fatal;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use agentprocess::{EvidenceKind, Next, StepIndex, StepKind, Work};
 use quorate_proto::question::{Answer, Question};
 use quorate_proto::shard::{Decide, Decision, Submission};
-use quorate_proto::{Code, FeatureLevels, Refusal, WorkItemId};
+use quorate_proto::{Code, Refusal, WorkItemId};
 
 use super::return_step::{self, Calling};
 use super::{Call, CommandResult, work};
@@ -28,7 +28,6 @@ use crate::shard::run::gates::Facts;
 use crate::shard::run::head::ItemHead;
 use crate::shard::run::{data, rework};
 use crate::shard::steps::item;
-use crate::shard::storage::read;
 use crate::shard::submission::accept::{self, SubmittedWork};
 use crate::store::Fatal;
 

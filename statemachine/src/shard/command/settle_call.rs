@@ -4,7 +4,7 @@ use agentprocess::StepIndex;
 use quorate_proto::call_state::CallNews;
 use quorate_proto::question::{Answer, Question};
 use quorate_proto::tools::{CallAnswer, Settled, Settlement};
-use quorate_proto::{Code, FeatureLevels, Refusal, Reply, RunId};
+use quorate_proto::{Code, Refusal, Reply, RunId};
 
 use super::return_step::{self, Calling};
 use super::tool_calls::no_such_call;
@@ -21,7 +21,6 @@ use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates::Facts;
 use crate::shard::steps::claimable::step_not_found;
-use crate::shard::storage::read;
 use crate::shard::tools::{CallRow, Calls, event, unsettled};
 use crate::store::Fatal;
 

@@ -4,7 +4,7 @@ use agentprocess::IssueList;
 use agentprocess::json::Object;
 use quorate_proto::bindings::KEY_SEPARATOR;
 use quorate_proto::shard::BoundStart;
-use quorate_proto::{CallerKind, Code, FeatureLevels, Refusal, Reply, RunId};
+use quorate_proto::{CallerKind, Code, Refusal, Reply, RunId};
 
 use super::{Call, CommandResult};
 use crate::replay;

@@ -6,7 +6,7 @@ use quorate_proto::question::Question;
 use quorate_proto::shard::Token;
 use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, ToolRule, Try};
 use quorate_proto::views::RecordedRule;
-use quorate_proto::{CallerKind, Code, FeatureLevels, Grant, Refusal, Reply};
+use quorate_proto::{CallerKind, Code, Grant, Refusal, Reply};
 use quorate_views::texts::DO_NOT_CALL;
 
 use super::{Call, CommandResult};
@@ -18,7 +18,6 @@ use crate::shard::run::advance::fail_step;
 use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::event::{Event, ToolEvent};
 use crate::shard::run::gates;
-use crate::shard::storage::read;
 use crate::shard::tools::check::{self, Permission};
 use crate::shard::tools::objection::Objection;
 use crate::shard::tools::{self, CallRow, Calls, NewCall, conceal, event, receipts, size};

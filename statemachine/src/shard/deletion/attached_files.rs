@@ -3,7 +3,7 @@
 
 use quorate_proto::comment::COMMENTS_PER_RUN_MAX;
 use quorate_proto::shard::{Action, Decision, FileCheck, Write};
-use quorate_proto::{CallerKind, FeatureLevels, FileId, RunId};
+use quorate_proto::{CallerKind, FileId, RunId};
 
 use crate::replay;
 use crate::shard::run::change::WriteBatch;

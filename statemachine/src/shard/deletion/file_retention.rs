@@ -1,7 +1,7 @@
 //! Deletes files. The bytes in the store of uploads go later, because a restore can bring their files back.
 
 use agentprocess::time::Timestamp;
-use quorate_proto::{FeatureLevels, FileId, Usage, codec};
+use quorate_proto::{FileId, Usage, codec};
 
 use crate::replay;
 use crate::shard::request_ids::request;

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::json::{Number, Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{Process, Question, QuestionKind, Step};
-use quorate_proto::FeatureLevels;
 use quorate_proto::figures::{CheckVerdict, Counter, StepCounter, THRESHOLDS, Tally, add_counts, bucket};
 use quorate_views::record::{CheckAnswer, Verdict};
 
@@ -15,7 +14,6 @@ use crate::shard::run::event::{Event, Record, ToolEvent};
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
-use crate::shard::storage::read;
 use crate::shard::submission::blind::judges;
 use crate::store::{Fatal, Read};
 

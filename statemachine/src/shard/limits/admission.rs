@@ -3,13 +3,13 @@
 use agentprocess::json::{Value, canonical};
 use agentprocess::time::{Span, Timestamp};
 use agentprocess::{StepIndex, hex};
+use quorate_proto::RunId;
 use quorate_proto::actions::ActionRule;
 use quorate_proto::bindings::RunRules;
 use quorate_proto::forecast::Demand;
 use quorate_proto::limits::{Announcement, Clearance, Full, Hold, Limit, Needs, Obstacle, Reserve, UseId};
 use quorate_proto::question::{Breach, Question, StopCause, StoppedCall};
 use quorate_proto::tools::{ToolRule, ToolRules};
-use quorate_proto::{FeatureLevels, RunId};
 
 use super::counters::anchor;
 use super::demand::{BoundLimit, Demands, short_hash};

@@ -8,7 +8,7 @@ use agentprocess::time::{Span, Timestamp};
 use quorate_proto::amount::Amount;
 use quorate_proto::limits::{CounterId, CounterPlace, Fate, Full, Hold, LateUse, Reserve, UseId};
 use quorate_proto::recount::EarlierUse;
-use quorate_proto::{Code, FeatureLevels, Outcome, Refusal, Reply, RunId, codec};
+use quorate_proto::{Code, Outcome, Refusal, Reply, RunId, codec};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha512};
 

@@ -3,7 +3,6 @@
 use agentprocess::hex;
 use agentprocess::json::{Value, canonical};
 use agentprocess::time::Timestamp;
-use quorate_proto::FeatureLevels;
 use quorate_proto::actions::{ActionRule, Show};
 use quorate_proto::amount::Amount;
 use quorate_proto::condition::at;
@@ -19,7 +18,6 @@ use sha2::{Digest, Sha256};
 use crate::replay;
 use crate::shard::run::gates::Facts;
 use crate::shard::run::head::Head;
-use crate::shard::storage::read;
 use crate::store::Fatal;
 
 /// One limit, with its name and its rule.

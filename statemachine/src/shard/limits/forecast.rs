@@ -14,7 +14,7 @@ use quorate_proto::forecast::{AfterApproval, Demand, LimitFinding, LimitState, P
 use quorate_proto::limits::{CounterId, Full};
 use quorate_proto::question::LimitUnit;
 use quorate_proto::tools::ToolRule;
-use quorate_proto::{Caller, FeatureLevels, Grant, WorkItemId};
+use quorate_proto::{Caller, Grant, WorkItemId};
 
 use super::demand::{BoundLimit, Demands};
 use super::recount;

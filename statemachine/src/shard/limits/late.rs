@@ -6,12 +6,12 @@
 use agentprocess::StepIndex;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
+use quorate_proto::RunId;
 use quorate_proto::call_state::CallNews;
 use quorate_proto::codec::{self, Named};
 use quorate_proto::limits::{LateUse, UseId};
 use quorate_proto::tools::{ToolCall, ToolRule};
 use quorate_proto::views::RecordedRule;
-use quorate_proto::{FeatureLevels, RunId};
 use quorate_views::Lenient;
 
 use super::demand::{BoundLimit, short_hash};
@@ -24,7 +24,6 @@ use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates::Facts;
 use crate::shard::storage::keys::{Key, Tag};
-use crate::shard::storage::read;
 use crate::shard::tools::{CallRow, view};
 use crate::store::{Fatal, Read, Store};
 

@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use agentprocess::StepIndex;
 use agentprocess::json::{Value, canonical};
 use agentprocess::time::Timestamp;
-use quorate_proto::FeatureLevels;
 use quorate_proto::limits::{Announcement, Clearance, Obstacle};
 use quorate_proto::question::{EarlierEffect, EarlierEffects, Question};
 
@@ -20,7 +19,6 @@ use crate::shard::actions::{effects, make, skip};
 use crate::shard::questions::waivers::{Waiver, Waivers};
 use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::shard::tools::NewCall;
 use crate::store::Fatal;
 

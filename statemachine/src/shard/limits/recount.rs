@@ -11,7 +11,7 @@ use quorate_proto::codec::{self, Named};
 use quorate_proto::limits::Limit;
 use quorate_proto::recount::{RecountCommand, RecountPage, RecountQuery, RecountStep, Stage, Wanted};
 use quorate_proto::tools::ToolRules;
-use quorate_proto::{Code, FeatureLevels, Outcome, Refusal, Reply};
+use quorate_proto::{Code, Outcome, Refusal, Reply};
 use serde::{Deserialize, Serialize};
 
 use super::counters;

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
-use quorate_proto::{FeatureLevels, RunId, RunsKey};
+use quorate_proto::{RunId, RunsKey};
 use quorate_views::held_call::HeldCallInputs;
 
 use super::call_terms;
@@ -18,7 +18,6 @@ use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::{Facet, Key};
 use crate::shard::storage::ranges::participants;
-use crate::shard::storage::read;
 use crate::shard::tools::masking::held_call;
 use crate::store::{Fatal, Read, Store};
 

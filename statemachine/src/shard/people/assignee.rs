@@ -3,7 +3,7 @@
 
 use agentprocess::StepIndex;
 use quorate_proto::released_texts::TAKEN_REASON;
-use quorate_proto::{Assigned, Caller, CallerKind, FeatureLevels};
+use quorate_proto::{Assigned, Caller, CallerKind};
 
 use super::marks;
 use crate::replay;

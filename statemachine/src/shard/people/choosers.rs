@@ -6,7 +6,7 @@
 //! reassigned it. The choosers are recorded also without the rule, so that it holds for open items at once.
 
 use agentprocess::{Assignee, DataPath, Process, StepIndex};
-use quorate_proto::{FeatureLevels, codec};
+use quorate_proto::codec;
 
 use super::four_eyes::{actor, approval_of, is_approval, names_of, requester};
 use crate::replay;

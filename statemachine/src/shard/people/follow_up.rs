@@ -9,7 +9,7 @@ use agentprocess::time::Timestamp;
 use agentprocess::{Process, StepKind};
 use quorate_proto::comment::{Comment, Question};
 use quorate_proto::views::NoticeDetails;
-use quorate_proto::{Assigned, Caller, FeatureLevels, Page, RunId, RunListItem, RunsKey, WorkItemId, codec};
+use quorate_proto::{Assigned, Caller, Page, RunId, RunListItem, RunsKey, WorkItemId, codec};
 use quorate_views::run::ListedRun;
 use serde::{Deserialize, Serialize};
 

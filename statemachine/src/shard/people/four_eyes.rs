@@ -12,7 +12,7 @@ use quorate_proto::bindings::RunRules;
 use quorate_proto::question::Question;
 use quorate_proto::shard::{Action, Decision, Write};
 use quorate_proto::views::HeldRule;
-use quorate_proto::{Caller, FeatureLevels, Grant, WorkItemId, share_name};
+use quorate_proto::{Caller, Grant, WorkItemId, share_name};
 use quorate_views::{Fields, Raw};
 
 use super::{choosers, marks};

@@ -3,7 +3,7 @@
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
 use quorate_proto::released_texts::RELEASED_REASON;
-use quorate_proto::{Assigned, FeatureLevels, WorkKey, share_name};
+use quorate_proto::{Assigned, WorkKey, share_name};
 
 use super::four_eyes::{ExcludedPeople, approval_of, requester};
 use super::marks::{self, Marks};

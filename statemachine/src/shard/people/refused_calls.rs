@@ -3,7 +3,7 @@
 //! The flag is the run's row in the list [`Facet::RefusedCall`]. Its value is the revision of the first refusal.
 
 use quorate_proto::views::NoticeDetails;
-use quorate_proto::{FeatureLevels, RunsKey, codec};
+use quorate_proto::{RunsKey, codec};
 
 use crate::replay;
 use crate::shard::run::change::{Change, WriteBatch};

@@ -5,7 +5,7 @@
 use agentprocess::json::Object;
 use agentprocess::{Process, StepKind};
 use quorate_proto::views::NoticeDetails;
-use quorate_proto::{FeatureLevels, StuckCause, WorkKey};
+use quorate_proto::{StuckCause, WorkKey};
 
 use super::subject::shorten;
 use crate::replay;

@@ -1,10 +1,10 @@
 //! Gives a step to people with a question, and finds that question again.
 
 use agentprocess::StepIndex;
+use quorate_proto::Assigned;
 use quorate_proto::codec::Named;
 use quorate_proto::limits::AllowedBy;
 use quorate_proto::question::{Question, StopCause};
-use quorate_proto::{Assigned, FeatureLevels};
 
 use crate::replay;
 use crate::replay::questions::subjects;
@@ -12,7 +12,6 @@ use crate::shard::run::advance::{assignee, position};
 use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::event::Event;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::store::Fatal;
 
 pub(crate) fn ask(change: &mut Change, step: StepIndex, question: Question) -> Result<(), Fatal> {

@@ -4,8 +4,8 @@ use agentprocess::StepIndex;
 use agentprocess::json::Object;
 use agentprocess::time::Timestamp;
 use quorate_proto::bindings::RunRules;
-use quorate_proto::question::{Answer, Offer, Question, QuestionKind};
-use quorate_proto::{Caller, FeatureLevels, Grant, WorkItemId};
+use quorate_proto::question::{Answer, Offer, QuestionKind};
+use quorate_proto::{Caller, Grant, WorkItemId};
 use quorate_views::View;
 
 use super::pending::PendingQuestion;

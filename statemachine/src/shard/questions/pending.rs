@@ -1,7 +1,6 @@
 //! What a person answers: an open work item, a recorded call, or the confirmation of a restored run.
 
 use agentprocess::StepIndex;
-use quorate_proto::FeatureLevels;
 use quorate_proto::question::{Answer, Question, QuestionKind};
 use quorate_proto::tools::CallOutcome;
 
@@ -14,7 +13,6 @@ use crate::shard::actions::{self, by_hand, skip};
 use crate::shard::people::four_eyes::is_approval;
 use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::shard::tools::{CallRow, Calls};
 use crate::store::Fatal;
 

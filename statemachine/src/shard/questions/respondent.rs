@@ -12,7 +12,7 @@ use quorate_proto::limits::{AllowedBy, Limit};
 use quorate_proto::question::{Answer, GivenAnswer, Question, QuestionKind, StopCause, StoppedCall};
 use quorate_proto::tools::ToolRule;
 use quorate_proto::views::AnswerRules;
-use quorate_proto::{Assigned, Caller, CallerKind, FeatureLevels, Grant, Refusal, share_name};
+use quorate_proto::{Assigned, Caller, CallerKind, Grant, Refusal, share_name};
 use quorate_views::{Fields, Raw};
 
 use super::pending::PendingQuestion;
@@ -29,7 +29,6 @@ use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::Event;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::shard::submission::blind;
 use crate::store::Fatal;
 

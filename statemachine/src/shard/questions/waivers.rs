@@ -2,7 +2,6 @@
 
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
-use quorate_proto::FeatureLevels;
 use quorate_proto::codec::{self, Named};
 use quorate_proto::question::{Answer, Question, QuestionKind, StopCause};
 use serde::{Deserialize, Serialize};
@@ -17,7 +16,6 @@ use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
 use crate::shard::run::head::{Completion, StepHead};
 use crate::shard::storage::keys::Key;
-use crate::shard::storage::read;
 use crate::store::Fatal;
 
 /// `attempt` is how often the step had completed before, so a rework ends such a waiver.

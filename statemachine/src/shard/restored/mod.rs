@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::StepIndex;
 use quorate_proto::call_state::CallState;
 use quorate_proto::question::{Answer, QuestionKind};
-use quorate_proto::{FeatureLevels, Refusal, RunId, codec};
+use quorate_proto::{Refusal, RunId, codec};
 use serde::{Deserialize, Serialize};
 
 pub use self::doubt::Doubt;

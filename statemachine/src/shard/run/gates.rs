@@ -5,10 +5,10 @@
 
 use agentprocess::json::{Object, Value};
 use agentprocess::{DataPath, Fields, Process, StepIndex, Target, Work};
+use quorate_proto::codec;
 use quorate_proto::condition::{Comparison, Relation, split_path};
 use quorate_proto::controls::{Gates, Need};
 use quorate_proto::views::HeldRule;
-use quorate_proto::{FeatureLevels, codec};
 use quorate_views::Fields as _;
 use serde::de::DeserializeOwned;
 

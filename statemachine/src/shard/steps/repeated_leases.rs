@@ -6,7 +6,7 @@
 use agentprocess::StepIndex;
 use agentprocess::json::Object;
 use agentprocess::time::{Span, Timestamp};
-use quorate_proto::{FeatureLevels, codec};
+use quorate_proto::codec;
 
 use super::stuck::{Failures, failures_key};
 use crate::replay;

@@ -5,7 +5,7 @@
 
 use agentprocess::json::{Object, Value};
 use agentprocess::{Process, Step, StepKind, most_similar};
-use quorate_proto::{FeatureLevels, StuckCause, WorkKey, codec};
+use quorate_proto::{StuckCause, WorkKey, codec};
 
 use crate::replay;
 use crate::shard::run::change::WriteBatch;

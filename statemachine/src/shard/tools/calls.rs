@@ -7,7 +7,7 @@
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
 use quorate_proto::tools::{CallOutcome, ToolCall, ToolRules, Try};
-use quorate_proto::{FeatureLevels, RunId, codec};
+use quorate_proto::{RunId, codec};
 use quorate_views::Lenient;
 use quorate_views::tool_rule::ToolRuleView;
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,6 @@ use crate::shard::run::gates::Facts;
 use crate::shard::run::head::{Pointer, StepHead};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::Key;
-use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Row};
 
 /// An agent that names no tries has one for each claim, and gets what it got from 0.3.0 within it.

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
 use agentprocess::json::{Object, Value};
-use quorate_proto::FeatureLevels;
 use quorate_proto::condition::{at, split_path};
 use quorate_proto::controls::Gates;
 use quorate_proto::tools::{Approved, CallOutcome, CallResult, ToolCall, ToolRule, ToolRules, Try};
@@ -19,7 +18,6 @@ use crate::shard::actions::{judge, plan, shown};
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, ToolEvent};
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::store::Fatal;
 
 /// Maximum number of calls in all attempts of a step, including those that no longer count.

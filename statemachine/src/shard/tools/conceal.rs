@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use agentprocess::json::{Value, canonical};
+use quorate_proto::RunId;
 use quorate_proto::shard::Token;
-use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, ToolRule};
-use quorate_proto::{FeatureLevels, RunId};
+use quorate_proto::tools::{CallEntry, CallResult, ToolCall, ToolRule};
 use sha2::{Digest, Sha256};
 
 use super::{CallRow, Calls, size};

@@ -32,7 +32,7 @@ use agentprocess::StepIndex;
 use quorate_proto::bindings::RunRules;
 use quorate_proto::question::Question;
 use quorate_proto::tools::ToolRules;
-use quorate_proto::{Caller, FeatureLevels, Grant, RunId, codec};
+use quorate_proto::{Caller, Grant, RunId, codec};
 use quorate_views::texts::OR_ESCALATE;
 
 pub use self::calls::CallRow;
@@ -45,7 +45,6 @@ use super::run::change::Change;
 use super::run::event::{Event, ToolEvent};
 use super::run::head::{Head, StepState};
 use super::storage::keys::{Key, Tag};
-use super::storage::read;
 use crate::key_bytes::range;
 use crate::replay;
 use crate::store::{Fatal, Read, Store};

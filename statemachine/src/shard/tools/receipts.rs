@@ -11,7 +11,7 @@ use agentprocess::{Process, StepIndex};
 use quorate_proto::bindings::RunRules;
 use quorate_proto::shard::Token;
 use quorate_proto::tools::Approved;
-use quorate_proto::{Caller, Claim, FeatureLevels, Refusal};
+use quorate_proto::{Caller, Claim, Refusal};
 
 use super::{Calls, check, view};
 use crate::replay;

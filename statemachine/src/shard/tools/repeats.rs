@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_proto::tools::{CallOutcome, Try};
 
 use super::calls::{CallKind, CallRow, Calls, WHOLE_CLAIM};
-use crate::shard::run::head::StepHead;
 
 /// A number names an earlier call of the step.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,7 +1,6 @@
 //! Compares what a step has done with what its rules expect. A model that says "Paid." has proved nothing.
 
 use agentprocess::StepIndex;
-use quorate_proto::FeatureLevels;
 use quorate_proto::released_texts::CALLS_ISSUE;
 use quorate_proto::tools::{CallOutcome, ToolRule};
 
@@ -12,7 +11,6 @@ use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::store::Fatal;
 
 /// Why an agent cannot complete the step yet. A test run has no real effects, so it requires none.

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use agentprocess::time::Timestamp;
 use quorate_proto::catalog::CatalogCommand;
-use quorate_proto::{FeatureLevels, codec};
+use quorate_proto::codec;
 use quorate_statemachine::catalog::keys::{Key, sign_ins};
 use quorate_statemachine::catalog::{FORGOTTEN_AFTER, FORGOTTEN_MAX, PEOPLE_MAX};
 use quorate_statemachine::catalog::{apply, read};

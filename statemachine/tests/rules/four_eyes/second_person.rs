@@ -1,6 +1,5 @@
 //! With `second_person`, nobody alone brings an approval to herself.
 
-use quorate_proto::FeatureLevels;
 use quorate_proto::bindings::Principal;
 use quorate_statemachine::replay;
 use quorate_statemachine::shard::keys::Tag;

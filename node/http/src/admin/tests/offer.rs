@@ -2,12 +2,11 @@ use std::sync::Arc;
 
 use quorate_env::clock::Clock;
 use quorate_env::engine::memory::Memory;
-use quorate_proto::FeatureLevels;
 use quorate_raft::raft::{Options, RaftGroups};
 use quorate_service::api::tools;
 use serde_json::json;
 
-use super::{BASE, TestCaller, TestServer};
+use super::{BASE, TestServer};
 
 fn all_tools() -> Vec<&'static str> {
     tools().iter().map(|tool| tool.name).collect()

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use agentprocess::time::Span;
-use quorate_proto::FeatureLevels;
 use quorate_testing::drafts::import_draft;
 use tokio::time::{Instant, sleep, timeout};
 

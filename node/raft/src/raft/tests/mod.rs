@@ -8,6 +8,7 @@ mod delayed_answers;
 mod disk_failures;
 mod durability;
 mod engine_equality;
+mod floor;
 mod format1;
 mod formats;
 mod leader_changes;

@@ -9,13 +9,13 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_audit::record::{Chain, LineKind, SignatureLine};
 use quorate_env::object_storage::LineStream;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
-use quorate_proto::{AuditKey, GroupId, Query, QueryAnswer, Refusal, codec};
+use quorate_proto::ask::{self};
+use quorate_proto::{AuditKey, GroupId, Refusal, codec};
 use quorate_statemachine::catalog::read::{self as catalog, AuditRow};
 
 use super::stream::{LineWriter, stream};
 use crate::api::Api;
-use crate::api::envelope::{invalid, retry};
+use crate::api::envelope::invalid;
 
 /// How many entries are read from a group at once.
 pub(crate) const PAGE_ENTRIES: usize = 50;

@@ -6,16 +6,15 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::future::try_join_all;
 use quorate_model::sentence::subject_name;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
+use quorate_proto::ask::{self};
 use quorate_proto::views::AuditEntry;
-use quorate_proto::{AuditKey, GroupId, Query, QueryAnswer, Refusal, RunId, codec};
+use quorate_proto::{AuditKey, GroupId, Refusal, RunId, codec};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::shard::search_terms::fold;
 
 use super::audit_log::{PAGE_ENTRIES, Position, ShowCatalogEntry, Source, read_position};
 use crate::api::access::server_reader;
-use crate::api::envelope::retry;
 use crate::api::{Api, Names};
 
 /// Maximum number of entries that one call reads, even if few of them match.

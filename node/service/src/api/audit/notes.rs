@@ -5,7 +5,7 @@ use std::time::Duration;
 use agentprocess::json::Object;
 use quorate_proto::catalog::{AuditNote, CatalogCommand, ChangeId};
 use quorate_proto::views::{Change, Event, EventKind};
-use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Refusal, RunId, codec};
+use quorate_proto::{Caller, Command, GroupId, Refusal, RunId, codec};
 use quorate_statemachine::catalog::executed;
 use quorate_views::Lenient;
 use sha2::{Digest as _, Sha256};

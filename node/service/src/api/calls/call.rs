@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
-use quorate_proto::{Caller, CallerKind, Code, FeatureLevels, Grant, GroupId, Refusal, WorkKey, codec};
+use quorate_proto::{Caller, CallerKind, Code, Grant, GroupId, Refusal, WorkKey, codec};
 use quorate_raft::blocker::BlockedWork;
 use quorate_raft::groups::{Changes, LateAnswer, Leader, Unavailable, Witness};
 use serde::{Deserialize, Serialize};

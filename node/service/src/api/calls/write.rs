@@ -6,9 +6,8 @@ use std::sync::{Mutex, PoisonError};
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::shard::{Action, Write};
-use quorate_proto::{Claim, Command, FeatureLevels, Grant, GroupId, Refusal, Reply, RunRevision};
+use quorate_proto::{Claim, Command, Grant, GroupId, Refusal, Reply, RunRevision};
 use quorate_statemachine::coordinator::{Coordinator, NextAction};
-use quorate_statemachine::rights;
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::read;
 use quorate_statemachine::shard::refuse::run_not_found;

@@ -4,16 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::EvidenceKind;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
+use quorate_proto::ask::{self};
 use quorate_proto::shard::{Evidence, FileCheck, Submission};
-use quorate_proto::{FileId, GroupId, Query, QueryAnswer, Refusal};
+use quorate_proto::{FileId, GroupId, Refusal};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::read;
 use quorate_statemachine::store::Fatal;
 
 use crate::api::Api;
 use crate::api::calls::call::Call;
-use crate::api::envelope::{invalid, retry};
+use crate::api::envelope::invalid;
 
 type FileChecks = BTreeMap<FileId, FileCheck>;
 

@@ -2,9 +2,9 @@
 //!
 //! Such a file has no chunks in its shard. Everything else about it is there.
 
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
+use quorate_proto::ask::{self};
 use quorate_proto::shard::FileCheck;
-use quorate_proto::{FileId, GroupId, Query, QueryAnswer, Refusal};
+use quorate_proto::{FileId, GroupId, Refusal};
 
 use crate::api::envelope::retry;
 use crate::api::sha256::Sha256;

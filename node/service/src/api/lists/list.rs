@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use quorate_proto::Page;
 use quorate_proto::ask::Ask;
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Command, GroupId, PageSize, Query, Refusal};
+use quorate_proto::{Command, GroupId, PageSize, Refusal};
 use quorate_raft::groups::{GroupState, Witness};
 use quorate_statemachine::shard::due_timers;
 use quorate_statemachine::shard::tick::TIMERS_PER_ENTRY_MAX;

@@ -1,6 +1,6 @@
 //! Merges the pages of several shards into one.
 
-use quorate_proto::{Page, PageSize, QueryAnswer, RunListItem, RunsKey, WorkKey, WorkListItem};
+use quorate_proto::{Page, PageSize, RunListItem, WorkListItem};
 
 /// Maximum total size of the items of a page, as JSON. A page with a single item may be larger.
 pub(crate) const PAGE_BYTES_MAX: u64 = 2 << 20;

@@ -11,7 +11,7 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_proto::ask::{self, Ask, Typed};
 use quorate_proto::counters::CounterQuery;
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{CallerKind, Command, GroupId, Page, PageSize, Query, QueryAnswer, Refusal, RunId, codec};
+use quorate_proto::{Command, GroupId, Query, QueryAnswer, Refusal, RunId, codec};
 use quorate_raft::groups::{GroupState, Leader, Unavailable, Witness, run_blocking};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::query::answer;

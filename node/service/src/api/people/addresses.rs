@@ -5,7 +5,7 @@
 use quorate_model::admin::{StuckStep, WaitingItem};
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
-use quorate_proto::{Assigned, Caller, Code, FeatureLevels, GroupId, Reassign, Refusal, WorkFilter, WorkItemId};
+use quorate_proto::{Assigned, Caller, Code, GroupId, Reassign, Refusal, WorkFilter, WorkItemId};
 use quorate_statemachine::catalog::names::id_of;
 
 use crate::api::envelope::retry;

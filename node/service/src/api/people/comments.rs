@@ -5,8 +5,8 @@ use std::time::Duration;
 use agentprocess::json::Object;
 use quorate_model::admin::FoundRun;
 use quorate_model::view;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
-use quorate_proto::{Caller, FeatureLevels, InputCheck, InputFile, Query, QueryAnswer, Refusal, RunId};
+use quorate_proto::ask::{self};
+use quorate_proto::{Caller, InputCheck, InputFile, Refusal, RunId};
 use quorate_views::Lenient;
 
 use crate::api::Api;

@@ -1,7 +1,7 @@
 //! The inbox of a person, for the pages: their most urgent work items in all shards.
 
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
-use quorate_proto::{Inbox, InboxItem, InboxQuery, Query, QueryAnswer, Refusal};
+use quorate_proto::ask::{self};
+use quorate_proto::{Inbox, InboxItem, InboxQuery, Refusal};
 
 use crate::api::Api;
 use crate::api::envelope::retry;

@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::Object;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
-use quorate_proto::{Caller, FileId, FileInfo, GroupId, Query, QueryAnswer, Refusal, WorkItemId};
+use quorate_proto::ask::{self, for_reader};
+use quorate_proto::{Caller, FileId, FileInfo, GroupId, Refusal, WorkItemId};
 
 use crate::api::Api;
 use crate::api::calls::route::group_of;
-use crate::api::envelope::retry;
 
 /// The metadata of files, by file id.
 pub type FileInfos = BTreeMap<String, FileInfo>;

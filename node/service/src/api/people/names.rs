@@ -12,7 +12,7 @@ use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::pauses::PauseScope;
 use quorate_proto::question::Offer;
 use quorate_proto::titles::Titles;
-use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
+use quorate_proto::{Caller, Command, GroupId, Refusal, RunId};
 use quorate_raft::blocker::BlockReason;
 use quorate_raft::groups::{GroupState, Groups};
 use quorate_statemachine::catalog::names::{NameRow, by_id, id_of, label};
@@ -22,7 +22,6 @@ use quorate_statemachine::rights;
 use quorate_statemachine::shard::subject::subject;
 
 use crate::api::Api;
-use crate::api::calls::route::group_of;
 use crate::api::envelope::{self, Envelope, retry};
 
 /// Time limit for reading names. After it, ids are shown instead.

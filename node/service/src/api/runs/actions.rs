@@ -6,8 +6,8 @@ use agentprocess::json::Object;
 use futures_util::future::try_join_all;
 use quorate_model::view::{self, Actions};
 use quorate_proto::actions::ActionsOf;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
-use quorate_proto::{Caller, Code, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, WorkItemId};
+use quorate_proto::ask::{self, for_reader};
+use quorate_proto::{Caller, GroupId, Refusal, WorkItemId};
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use crate::api::Api;

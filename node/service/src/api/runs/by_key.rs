@@ -1,9 +1,9 @@
 //! Finds the open run with a business key, and sends events to it (RUN-KEY, `docs/contributors/adr/request-ids.md`).
 
 use agentprocess::json::{Object, Value};
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
+use quorate_proto::ask::{self};
 use quorate_proto::shard::{Action, Write};
-use quorate_proto::{Caller, FeatureLevels, GroupId, KeyHolder, Query, QueryAnswer, Refusal, Reply, RunId};
+use quorate_proto::{Caller, GroupId, KeyHolder, Refusal, Reply, RunId};
 use quorate_statemachine::shard::run_keys::{key_id, key_text, no_open_run};
 use quorate_views::View as _;
 use quorate_views::run::EventAnswer;

@@ -3,17 +3,16 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_model::admin::ListedCall;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
-use quorate_proto::call_list::{CallFacet, CallFilter, CallKey};
-use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Page, Query, QueryAnswer, Refusal, WorkListItem, codec};
+use quorate_proto::ask::{self, for_reader};
+use quorate_proto::call_list::CallFilter;
+use quorate_proto::{Caller, GroupId, Refusal, codec};
 use quorate_statemachine::replay::backfill;
 
 use super::search::read_position;
 use crate::api::Api;
 use crate::api::envelope::{retry, storage_error};
 use crate::api::lists::list::Position;
-use crate::api::lists::page::{ListRow, page_of};
+use crate::api::lists::page::page_of;
 
 const INCOMPLETE: &str = "some shards do not answer, or still index the calls from before an upgrade";
 

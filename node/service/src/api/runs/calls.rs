@@ -4,8 +4,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_model::admin::{RunCalls, StuckStep, UnsettledQuery};
 use quorate_model::view;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
-use quorate_proto::{Caller, FeatureLevels, Query, QueryAnswer, Refusal, RunId, StuckList, WorkListItem, codec};
+use quorate_proto::ask::{self, for_reader};
+use quorate_proto::{Caller, Refusal, RunId, StuckList, codec};
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::search::read_position;

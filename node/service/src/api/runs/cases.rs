@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_model::admin::RunQuery;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
-use quorate_proto::{Caller, Case, FeatureLevels, GroupId, Query, QueryAnswer, RunCount, RunId};
+use quorate_proto::ask::{self, Ask, for_reader};
+use quorate_proto::{Caller, Case, GroupId, RunCount, RunId};
 
 use crate::api::Api;
 use crate::api::calls::route::group_of;

@@ -4,20 +4,19 @@
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
+use quorate_proto::ask::{self};
 use quorate_proto::counters::{CounterAnswer, CounterCommand, CounterQuery};
 use quorate_proto::limits::{
     Clearance, CounterId, CounterPlace, Fate, Hold, LimitUse, Needs, Obstacle, Reserve, UseId, limit_name,
 };
 use quorate_proto::shard::{Action, ShardCommand, Token};
 use quorate_proto::tools::CallEntry;
-use quorate_proto::{Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, Reply};
+use quorate_proto::{Command, GroupId, Refusal, Reply};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog;
 use quorate_statemachine::shard::apply::needs;
 use quorate_statemachine::shard::limits::admission::rules_of_run;
 use quorate_statemachine::shard::limits::counters::anchor;
-use quorate_statemachine::shard::read::feature_level;
 use tokio::time::{Instant, timeout};
 
 use super::late_uses::WAIT_MAX;

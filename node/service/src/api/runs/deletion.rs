@@ -2,11 +2,11 @@
 
 use agentprocess::time::{Span, Timestamp};
 use quorate_model::admin::FoundRun;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
+use quorate_proto::ask::{self};
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::retention::{ExpiredRuns, Rules};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Caller, Code, Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
+use quorate_proto::{Caller, Code, Command, GroupId, Refusal, RunId};
 use quorate_statemachine::catalog::executed;
 
 use crate::api::Api;

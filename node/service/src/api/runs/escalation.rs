@@ -1,12 +1,10 @@
 //! Operators give an agent step to people (LEASE-REPEATED), and read the escalated steps.
 
 use agentprocess::json::Object;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
+use quorate_proto::ask::{self, for_reader};
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
-use quorate_proto::{
-    Caller, Code, FeatureLevels, PageSize, Query, Refusal, RunId, StuckCause, StuckList, WorkListItem,
-};
+use quorate_proto::{Caller, PageSize, Refusal, RunId, StuckCause, StuckList};
 use quorate_statemachine::shard::data::hex;
 
 use crate::api::Api;

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use agentprocess::json::{self, Object, Value};
 use quorate_proto::actions::ActionsOf;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
+use quorate_proto::ask::{self};
 use quorate_proto::codec::Named;
 use quorate_proto::counters::{CounterAnswer, CounterQuery};
 use quorate_proto::forecast::{LimitFinding, Probe};
-use quorate_proto::{Caller, FeatureLevels, Query, QueryAnswer, Refusal, WorkItemId};
+use quorate_proto::{Caller, Refusal, WorkItemId};
 use quorate_statemachine::shard::limits::forecast::{CounterReadings, findings};
 use quorate_views::actions::Actions;
 

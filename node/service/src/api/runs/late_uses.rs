@@ -8,7 +8,7 @@ use quorate_proto::counters::{CounterAnswer, CounterCommand, CounterQuery};
 use quorate_proto::limits::{LateUse, UseId};
 use quorate_proto::shard::{Action, Decision, ShardCommand};
 use quorate_proto::tools::CallEntry;
-use quorate_proto::{Command, FeatureLevels, GroupId, Refusal};
+use quorate_proto::{Command, GroupId, Refusal};
 use quorate_statemachine::shard::limits::late;
 use tokio::time::timeout;
 

@@ -15,7 +15,7 @@ use quorate_proto::recount::{
     CallTally, EarlierUse, RecountCommand, RecountPage, RecountQuery, RecountStep, Stage, Wanted,
 };
 use quorate_proto::tools::ToolRules;
-use quorate_proto::{FeatureLevels, GroupId, Refusal};
+use quorate_proto::{GroupId, Refusal};
 use quorate_statemachine::shard::limits::recount::changed_limits;
 use tokio::time::timeout;
 

@@ -3,7 +3,7 @@
 use agentprocess::json::Object;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Write};
-use quorate_proto::{Caller, FeatureLevels, Refusal, Reply, RunId};
+use quorate_proto::{Caller, Refusal, Reply, RunId};
 use quorate_statemachine::rights;
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::refuse::run_not_found;

@@ -3,8 +3,8 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_model::admin::{RESTORED_RUNS_MAX, RestoredQuery, RestoredRun, RestoredRuns};
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
-use quorate_proto::{Caller, Query, QueryAnswer, Refusal, RestoredFilter, RunId, WorkKey, WorkListItem, codec};
+use quorate_proto::ask::{self, for_reader};
+use quorate_proto::{Caller, Refusal, RestoredFilter, RunId, WorkKey, WorkListItem, codec};
 
 use super::search::read_position;
 use crate::api::Api;

@@ -1,9 +1,9 @@
 //! Starts the runs of schedules, with the tool `start_run`.
 
 use agentprocess::json::{Object, Value};
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
+use quorate_proto::ask::{self, for_reader};
 use quorate_proto::schedules::ScheduleId;
-use quorate_proto::{Caller, Capacity, Grant, GroupId, Query, QueryAnswer, Refusal, RunId, RunState, Usage};
+use quorate_proto::{Caller, Capacity, Grant, GroupId, Refusal, RunId, RunState, Usage};
 use quorate_statemachine::shard::refuse::limit_reached;
 use quorate_views::run::{ListedRun, Run, RunAnswer};
 

@@ -8,13 +8,8 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::future::try_join_all;
 use quorate_model::admin::RunQuery;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
-use quorate_proto::shard::ShardCommand;
-use quorate_proto::{
-    Caller, Command, FeatureLevels, GroupId, JournalPart, PageSize, Query, QueryAnswer, Refusal, RunId, StuckCause,
-    StuckList, WorkFilter, WorkListItem, codec,
-};
-use quorate_statemachine::replay::reindex;
+use quorate_proto::ask::{self, Ask, for_reader};
+use quorate_proto::{Caller, GroupId, JournalPart, PageSize, Refusal, RunId, StuckCause, StuckList, WorkFilter, codec};
 use quorate_statemachine::rights;
 use quorate_statemachine::rights::reads_everything;
 use quorate_statemachine::shard::refuse::run_not_found;
@@ -22,7 +17,7 @@ use quorate_statemachine::shard::refuse::run_not_found;
 use super::hold::hide_hold;
 use crate::api::Api;
 use crate::api::calls::route::group_of;
-use crate::api::envelope::{invalid, retry, storage_error};
+use crate::api::envelope::invalid;
 use crate::api::lists::list::Position;
 use crate::api::lists::page::{PAGE_BYTES_MAX, page_of};
 use crate::api::lists::query::QUERY_LIMIT;

@@ -6,7 +6,7 @@ use std::io::Read as _;
 use agentprocess::time::Timestamp;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
-use quorate_proto::{Caller, Code, FeatureLevels, Grant, GroupId, Refusal, codec};
+use quorate_proto::{Caller, Code, GroupId, Refusal, codec};
 use quorate_statemachine::catalog::read::person;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

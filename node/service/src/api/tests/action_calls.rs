@@ -5,7 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::tools::CallAnswer;
-use quorate_proto::{Code, Command, FeatureLevels, Grant, GroupId, RunId};
+use quorate_proto::{Code, Command, Grant, GroupId, RunId};
 use quorate_raft::groups::Groups as _;
 use quorate_raft::memory::MemoryGroups;
 use quorate_statemachine::shard::keys::Key;

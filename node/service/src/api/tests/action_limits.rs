@@ -6,7 +6,7 @@ use agentprocess::json::Value;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::tools::CallAnswer;
-use quorate_proto::{Command, FeatureLevels, Grant, GroupId};
+use quorate_proto::{Command, Grant, GroupId};
 use quorate_raft::groups::Groups as _;
 use quorate_statemachine::catalog::limits::mark_restored;
 use quorate_statemachine::shard::keys::Key;

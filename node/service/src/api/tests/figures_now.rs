@@ -1,9 +1,7 @@
 //! The figures of open work, and of several versions together.
 
-use std::sync::Arc;
-
 use agentprocess::time::Timestamp;
-use quorate_model::admin::{FigureRunsQuery, FiguresQuery, ProcessFigures};
+use quorate_model::admin::{FiguresQuery, ProcessFigures};
 use quorate_model::figures::summary::{headlines, limits};
 use quorate_model::figures::tables::parts;
 use quorate_model::figures::{VERSIONS_MAX, Versions, csv, report};
@@ -14,7 +12,6 @@ use quorate_statemachine::shard::figures::{open_work, query};
 
 use super::figures::{CLAIMS, count_all, review_and_decide, runs_of, server, start};
 use super::server::{TestServer, caller, wait};
-use crate::api::{Api, Settings};
 
 const DAY_MINUTES: u64 = 24 * 60;
 /// `approve` has moved, and `review` is gone.

@@ -1,10 +1,10 @@
 //! One call has one effect, and its outcome is what is known.
 
 use agentprocess::json::Value;
+use quorate_proto::Code;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
 use quorate_proto::tools::{CallAnswer, Settlement};
-use quorate_proto::{Code, FeatureLevels};
 
 use super::server::{TestGroups, TestServer, at, caller, text, wait};
 use super::tool_calls::{RIGHT, Refund, assert_refused, refusal, tools};

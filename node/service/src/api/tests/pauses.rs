@@ -6,7 +6,7 @@ use agentprocess::json::Value;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::pauses::{PauseChange, PauseScope};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Caller, FeatureLevels, GroupId, RunId};
+use quorate_proto::{Caller, GroupId, RunId};
 use quorate_raft::groups::Groups as _;
 use quorate_raft::memory::MemoryGroups;
 use quorate_statemachine::catalog::divergence::Divergence;

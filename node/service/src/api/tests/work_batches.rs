@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
 use agentprocess::time::Span;
 use futures_util::future::{join, join_all};
-use quorate_proto::{Command, FeatureLevels, GroupId, Outcome, RunId};
+use quorate_proto::{Command, GroupId, Outcome, RunId};
 use quorate_raft::groups::{Changes, GroupState, Groups, Leader, NoAnswer, Shards, Unavailable, async_trait};
 use quorate_raft::memory::MemoryGroups;
 use tokio::sync::Notify;

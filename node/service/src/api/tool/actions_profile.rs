@@ -1,7 +1,6 @@
 //! The tools of the extension `quorate-actions-1` (ACTIONS, `docs/reference/profiles/actions.md`). `quorate_begin_call` proposes.
 
 use agentprocess::json::Value;
-use quorate_proto::FeatureLevels;
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::tools::CallEntry;
 use quorate_statemachine::shard::actions::comparison::with_destination;

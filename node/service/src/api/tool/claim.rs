@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
+use quorate_proto::ask::{self};
 use quorate_proto::shard::Action;
-use quorate_proto::{FeatureLevels, GroupId, Pauses, Query, QueryAnswer, Refusal, RunId};
+use quorate_proto::{GroupId, Pauses, Refusal, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::claimable::{self, Preview};
 use quorate_statemachine::shard::homes;

@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Span;
 use quorate_model::view::{self, RunView};
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
+use quorate_proto::ask::{self, for_reader};
 use quorate_proto::shard::{Action, Token};
-use quorate_proto::{Caller, FeatureLevels, Query, QueryAnswer, Refusal, Report, RunId};
+use quorate_proto::{Caller, Refusal, Report, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::{read, refuse};
 use quorate_views::View;
 
+use crate::api::Api;
 use crate::api::calls::call::Call;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::{ToolError, ToolResult, invalid, retry, storage_error};
 use crate::api::signing::token::is_holder;
-use crate::api::{Api, Tool};
 use crate::organization::Prices;
 
 const TOOLS_MAX: usize = 200;

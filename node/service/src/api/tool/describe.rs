@@ -2,7 +2,6 @@
 
 use agentprocess::json::{Number, Object, Value};
 use agentprocess::{CHECK_PROFILE, PARALLEL_PROFILE, WORKFLOW_PROFILE};
-use quorate_proto::FeatureLevels;
 use quorate_views::server::{DescribeAnswer, Limits};
 use quorate_views::{Raw, View};
 

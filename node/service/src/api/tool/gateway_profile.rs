@@ -7,7 +7,7 @@ use agentprocess::json::Value;
 use quorate_proto::checks::places;
 use quorate_proto::reading::ReadingRules;
 use quorate_proto::tools::ToolRules;
-use quorate_proto::{Code, FeatureLevels, GroupId, Refusal};
+use quorate_proto::{Code, GroupId, Refusal};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::{bindings, read as catalog};
 use quorate_statemachine::rights;

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::Object;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
-use quorate_proto::{GroupId, PageSize, Query, QueryAnswer, Refusal, RunFilter, RunId, RunListItem, RunState, RunsKey};
+use quorate_proto::ask::{self, Ask, for_reader};
+use quorate_proto::{GroupId, PageSize, Refusal, RunFilter, RunId, RunListItem, RunState, RunsKey};
 use quorate_views::run::ListedRun;
 
 use crate::api::Api;
 use crate::api::calls::call::Call;
-use crate::api::envelope::{ToolResult, retry};
+use crate::api::envelope::ToolResult;
 use crate::api::lists::list::{ListPage, Position};
 
 /// Each query reads a limited number of index rows, so common values that rarely occur together need several queries. After

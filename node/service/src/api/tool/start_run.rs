@@ -2,11 +2,11 @@
 
 use agentprocess::workflow::workflows_of;
 use futures_util::future::join_all;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
+use quorate_proto::ask::{self};
 use quorate_proto::bindings::InstallRules;
 use quorate_proto::pauses::InstallPauses;
 use quorate_proto::shard::{Action, BoundStart, InstallVersion, ShardCommand};
-use quorate_proto::{Code, Command, GroupId, Query, QueryAnswer, Refusal, Reply, RunId, RunRevision, ShardedId, Usage};
+use quorate_proto::{Code, Command, GroupId, Refusal, Reply, RunId, RunRevision, ShardedId, Usage};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read::{self as catalog, VersionRow};
 use quorate_statemachine::catalog::{bindings, pauses};

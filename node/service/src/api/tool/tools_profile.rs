@@ -6,7 +6,7 @@ use agentprocess::StepKind;
 use agentprocess::json::{Object, Value};
 use quorate_proto::shard::{Action, Token};
 use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, Try};
-use quorate_proto::{Code, FeatureLevels, GroupId, Refusal, RunId};
+use quorate_proto::{Code, GroupId, Refusal, RunId};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::tools::{conceal, success, view};

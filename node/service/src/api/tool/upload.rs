@@ -2,12 +2,11 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
+use quorate_proto::ask::{self};
 use quorate_proto::homes::{HomesCommand, MovedId};
 use quorate_proto::shard::{Action, ShardCommand};
 use quorate_proto::{
-    Attempt, Capacity, Command, FileId, GroupId, Query, QueryAnswer, Refusal, Reply, RequestCommand, RequestReply,
-    ShardedId, Usage,
+    Attempt, Capacity, Command, FileId, GroupId, Refusal, Reply, RequestCommand, RequestReply, ShardedId, Usage,
 };
 use quorate_statemachine::layout::Layout;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_proto::inbound::InboundMode;
 use quorate_proto::webhooks::{DeliveryResult, InboundDelivery, WebhookCommand, WebhookId};
-use quorate_proto::{FeatureLevels, GroupId, Refusal};
+use quorate_proto::{GroupId, Refusal};
 use quorate_raft::groups::home_shard;
 use quorate_statemachine::shard::webhooks::counts::REFUSALS_TOLD;
 use quorate_statemachine::shard::webhooks::deliveries::DELIVERIES_MAX;

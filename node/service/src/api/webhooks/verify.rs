@@ -9,7 +9,7 @@ use quorate_model::inbound::{Headers, unix_time};
 use quorate_proto::bindings::InboundWebhook;
 use quorate_proto::inbound::{Encoding, HeaderPart};
 use quorate_proto::webhooks::WebhookId;
-use quorate_proto::{Caller, Code, FeatureLevels, Refusal};
+use quorate_proto::{Caller, Code, Refusal};
 
 use super::{InboundError, InboundRequest, VerifiedRequest};
 use crate::api::Api;

@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use quorate_env::backoff::Backoff;
-use quorate_proto::{FeatureLevels, GroupId, WorkKey, codec};
+use quorate_proto::{GroupId, WorkKey, codec};
 use quorate_raft::groups::{Leader, Witness};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::oneshot;

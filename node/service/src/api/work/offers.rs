@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use agentprocess::json::Value;
-use quorate_proto::{Caller, Code, FeatureLevels, GroupId, WorkKey, codec};
+use quorate_proto::{Caller, Code, GroupId, WorkKey, codec};
 use quorate_raft::groups::Leader;
 use quorate_views::work_item::ReadyItem;
 use serde::{Deserialize, Serialize};

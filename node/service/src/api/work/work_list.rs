@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use quorate_env::backoff::Backoff;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
-use quorate_proto::{Caller, GroupId, Page, PageSize, Query, QueryAnswer, Refusal, WorkKey, WorkListItem};
+use quorate_proto::ask::{self};
+use quorate_proto::{Caller, GroupId, Page, PageSize, Refusal, WorkKey, WorkListItem};
 use quorate_views::work_item::ReadyItem;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;

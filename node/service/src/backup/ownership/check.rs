@@ -10,13 +10,13 @@ use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::codec::Named;
 use quorate_proto::released_texts::REPLACED;
 use quorate_proto::stores::{History, StoreChange};
-use quorate_proto::{Command, FeatureLevels, GroupId};
+use quorate_proto::{Command, GroupId};
 use quorate_raft::blocker::BlockReason;
 use quorate_raft::groups::Groups;
 use quorate_raft::raft::Replacement;
 use tokio::time::Instant;
 
-use super::chain::{Chain, Link, OwnerFile, Store, create_first, overwrite_first};
+use super::chain::{Chain, Link, OwnerFile, Store, create_first};
 use super::findings::StoreFault;
 use super::{StoreRole, Stores};
 

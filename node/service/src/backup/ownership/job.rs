@@ -8,8 +8,6 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_env::object_storage::error_text;
 use quorate_env::task::AbortOnDropHandle;
-use quorate_proto::FeatureLevels;
-use quorate_proto::released_texts::NodeProblem;
 use quorate_raft::blocker::BlockedWork;
 use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::Replacement;

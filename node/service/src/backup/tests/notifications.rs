@@ -1,7 +1,7 @@
 //! The ids of notifications after a restore.
 
 use quorate_proto::shard::Notification;
-use quorate_proto::{FeatureLevels, RunId, codec};
+use quorate_proto::{RunId, codec};
 use quorate_statemachine::replay;
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::outbox;

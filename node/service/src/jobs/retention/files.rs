@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::time::Timestamp;
-use quorate_proto::ask::{self, Ask, Typed, for_reader};
+use quorate_proto::FileId;
+use quorate_proto::ask::{self};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{FileId, Query, QueryAnswer};
 use quorate_statemachine::shard::file_retention as rows;
 use quorate_statemachine::shard::retention::before;
 

@@ -18,7 +18,7 @@ use agentprocess::time::{Span, Timestamp};
 use quorate_env::object_storage::RecordArchive;
 use quorate_proto::homes::HomesCommand;
 use quorate_proto::shard::{ReservedRequest, ShardCommand};
-use quorate_proto::{Command, FeatureLevels, FileId, GroupId, RunId};
+use quorate_proto::{Command, FileId, GroupId, RunId};
 use quorate_raft::groups::{GroupState, run_blocking};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::layout::Layout;

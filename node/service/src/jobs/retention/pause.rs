@@ -2,7 +2,7 @@
 
 use agentprocess::time::{Span, Timestamp};
 use quorate_env::clock::Clock;
-use quorate_proto::{FeatureLevels, GroupId};
+use quorate_proto::GroupId;
 use quorate_raft::blocker::Blocker;
 use quorate_raft::groups::Groups;
 use quorate_raft::raft::RaftGroups;

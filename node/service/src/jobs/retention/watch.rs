@@ -9,7 +9,7 @@ use quorate_env::clock::Clock;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::retention::Rules;
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Command, FeatureLevels, GroupId};
+use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::Groups;
 use quorate_raft::raft::RaftGroups;
 use quorate_statemachine::catalog::held::is_held;

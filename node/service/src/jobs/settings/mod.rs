@@ -16,7 +16,7 @@ use quorate_env::live::Live;
 use quorate_env::object_storage::OpenStore;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::settings::SettingsReport;
-use quorate_proto::{Command, FeatureLevels, GroupId};
+use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::Groups;
 use quorate_raft::raft::RaftGroups;
 use quorate_statemachine::catalog::read;

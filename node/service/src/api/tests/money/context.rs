@@ -1,7 +1,6 @@
 //! What an approval knows around its actions: the tool's definition, names, and refused calls.
 
 use quorate_model::view::actions::ObjectionKind;
-use quorate_proto::FeatureLevels;
 use quorate_proto::money::Money;
 use quorate_statemachine::replay;
 

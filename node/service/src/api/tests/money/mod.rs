@@ -16,7 +16,7 @@ use quorate_proto::actions::ActionsOf;
 use quorate_proto::bindings::InstallRules;
 use quorate_proto::forecast::LimitFinding;
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Caller, Command, FeatureLevels, Grant, GroupId, WorkItemId};
+use quorate_proto::{Caller, Command, Grant, GroupId, WorkItemId};
 use quorate_raft::memory::MemoryGroups;
 
 use super::action_limits::assert_has;

@@ -12,7 +12,7 @@ mod ways;
 use quorate_proto::amount::Amount;
 use quorate_proto::codec::{self, Named};
 use quorate_proto::limits::{CounterId, LateUse, UseId};
-use quorate_proto::{Command, FeatureLevels, GroupId, StateRow};
+use quorate_proto::{Command, GroupId, StateRow};
 use quorate_statemachine::shard::keys::Key;
 
 use self::ways::Way;
