@@ -4,10 +4,9 @@ use quorate_proto::catalog::{AuditNote, CatalogReply};
 use quorate_proto::codec::{self, Named};
 pub use quorate_proto::stores::History;
 use quorate_proto::stores::{StoreChange, WAIVER_RISK};
-use quorate_proto::{Command, StateRow};
 
 use super::command::process::ProcessCommand;
-use super::keys::{self, Key, Tag};
+use super::keys::Key;
 use super::{held, read, restore_log};
 use crate::store::{Fatal, Read, Store};
 
@@ -20,12 +19,6 @@ pub fn history(store: &dyn Read) -> Result<History, Fatal> {
 
 pub fn put(store: &mut dyn Store, history: &History) {
     store.put(Key::Stores.encode(), codec::encode(&Named(history)));
-}
-
-/// Returns a command that overwrites the history below feature level 6, where only operators change it. Earlier releases ignore the row.
-pub fn replace(history: &History) -> Command {
-    let row = StateRow { key: Key::Stores.encode(), value: codec::encode(&Named(history)) };
-    Command::ReplaceRows { keys: keys::all(Tag::Stores), rows: vec![row] }
 }
 
 /// The entry of the audit log, for a change that concerns the guarantee. Its first detail names the store or the cluster.

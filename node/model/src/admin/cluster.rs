@@ -22,7 +22,7 @@ pub struct ClusterStatus {
     /// Whether the cluster was restored with `--copy`, for staging or a rehearsal.
     #[serde(default)]
     pub copy: bool,
-    /// Why the cluster does not act on other systems. Below feature level 6: only according to the node that answers.
+    /// Why the cluster does not act on other systems.
     #[serde(default)]
     pub blockers: Vec<BlockerStatus>,
     /// The writes that wait for a person although the cluster is healthy: after a restore, or during a pause.
@@ -32,7 +32,7 @@ pub struct ClusterStatus {
     pub problems: Vec<String>,
 }
 
-/// Request ids move after shards were added, and once after the upgrade to feature level 2. Calls continue meanwhile.
+/// Request ids move after shards were added, and once after an upgrade from the second release. Calls continue meanwhile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RequestIdMove {

@@ -110,7 +110,7 @@ pub struct VersionFigures {
 }
 
 /// The runs that are open now, whenever they started.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct OpenWorkFigures {
     /// Runs with a step whose due time has passed.
@@ -212,7 +212,7 @@ pub struct CheckFigures {
     /// The approvals that the verdicts are compared with.
     #[serde(default)]
     pub approvals: Vec<ApprovalFigures>,
-    /// Cases from before feature level 4. They may lack later rejections, and `approvals` leaves them out.
+    /// Cases that a release before 0.3.0 has counted. They may lack later rejections, and `approvals` leaves them out.
     #[serde(default)]
     pub earlier_cases: u64,
     /// `null` if the check has no blind sample.

@@ -3,15 +3,14 @@
 use agentprocess::json::Value;
 use quorate_proto::bindings::{Bindings, RunRules};
 use quorate_proto::controls::Controls;
-use quorate_proto::inbound::InboundModes;
-use quorate_proto::tools::{EffectRule, ToolRules};
+use quorate_proto::tools::ToolRules;
 
 use super::order::Weakenings;
 use super::reader::{Node, Reader};
 use super::write::{labels, section, texts};
 use super::{
-    BindingsFile, access, actions, blind, condition, events, four_eyes, gates, inbound, inputs, outbound, protection,
-    receipts, roles, schedules, step_lists, titles, tools,
+    BindingsFile, access, actions, blind, events, four_eyes, gates, inbound, inputs, outbound, protection, receipts,
+    roles, schedules, step_lists, titles, tools,
 };
 
 pub(super) fn read(reader: &mut Reader<'_>, root: &Node<'_>) -> BindingsFile {
@@ -141,17 +140,4 @@ pub(super) fn restrict(own: &mut BindingsFile, limit: &BindingsFile, weaker: &mu
     outbound::compare(outbound, secrets, allowed, weaker);
     inputs::compare(key.as_deref(), files, allowed, weaker);
     protection::compare_strictness(controls, weaker);
-}
-
-/// Whether nodes below feature level 5 could not read them.
-pub fn needs_outcomes(Bindings { rules, schedules: _, inbound }: &Bindings) -> bool {
-    let gates = rules.controls.gates.values().flatten().map(|need| &need.condition);
-    let filters = inbound.values().map(|webhook| &webhook.options.filter);
-    let mut named = rules.access.principals().chain(rules.controls.senders.values().flatten());
-    rules.second_person
-        || named.any(|principal| matches!(principal, quorate_proto::bindings::Principal::Through(..)))
-        || !rules.receipt_tools.is_empty()
-        || rules.controls.tools.steps.values().flatten().any(|(_, rule)| rule.effect != EffectRule::default())
-        || inbound.values().any(|webhook| webhook.modes != InboundModes::default())
-        || gates.chain(filters).any(condition::needs_outcomes)
 }

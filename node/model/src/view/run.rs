@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use agentprocess::json::Value;
 use quorate_proto::question::Offer;
 use quorate_proto::released_texts::without_allowed;
-use quorate_statemachine::shard::questions::offers;
 use quorate_views::View;
 use quorate_views::run::{Run, RunAnswer, Step};
 use quorate_views::work_item::WorkItem;
@@ -57,12 +56,12 @@ impl RunView {
     }
 }
 
-/// What the reader can answer. `offers` are those of the run's view, which a node of 0.4.0 lacks.
+/// What the reader can answer. `offers` are those of the run's view. Without one, it is the decisions that the protocol lists.
 pub fn offer_of(item: &WorkItem, offers: &BTreeMap<String, Offer>) -> Offer {
-    offers.get(&item.id).cloned().unwrap_or_else(|| {
-        let escalation = item.escalation.as_ref().filter(|it| it.by == "server" && it.candidate.is_none());
-        offers::of_earlier_release(&item.decide.decisions, escalation.map(|it| it.note.as_str()))
-    })
+    offers
+        .get(&item.id)
+        .cloned()
+        .unwrap_or_else(|| Offer { answers: item.decide.decisions.clone(), ..Offer::default() })
 }
 
 pub fn with_text_of_author(mut item: WorkItem) -> WorkItem {

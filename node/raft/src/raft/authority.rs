@@ -5,7 +5,7 @@ use std::sync::{Arc, PoisonError};
 
 use quorate_env::engine::keys::MetaKey;
 use quorate_env::engine::{Batch, EngineError, Table, flush};
-use quorate_proto::{FeatureLevels, GroupId, codec};
+use quorate_proto::{GroupId, codec};
 
 use super::groups::RaftGroups;
 use super::message::{Request, Response};
@@ -16,7 +16,7 @@ use crate::blocker::Authority;
 /// The finding that another cluster has taken over a store of this one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replacement {
-    /// The id of the other cluster. Release 0.4.0 does not keep it.
+    /// The id of the other cluster. A folder of release 0.4.0 lacks it.
     pub successor: Option<String>,
     /// The problem, described for operators.
     pub problem: String,
@@ -27,11 +27,8 @@ impl RaftGroups {
         *self.authority.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(new);
     }
 
-    /// Asks the other members for their authority, and returns the answers. Empty below feature level 6.
+    /// Asks the other members for their authority, and returns the answers.
     pub async fn authorities_of_peers(&self) -> BTreeMap<u64, Authority> {
-        if self.feature_level() < FeatureLevels::STORES {
-            return BTreeMap::new();
-        }
         let mut peers: BTreeSet<_> = self.stats().iter().flat_map(ReplicaStats::members).collect();
         peers.remove(&self.context.node);
         let asked: Vec<_> = peers.into_iter().map(|node| self.authority_of(node)).collect();

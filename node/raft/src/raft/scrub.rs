@@ -13,7 +13,7 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_env::engine::keys::{self, MetaKey};
 use quorate_env::engine::{Batch, ScrubLimits, Table};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Command, FeatureLevels, GroupId, codec};
+use quorate_proto::{Command, GroupId, codec};
 use tokio::time::Instant;
 
 use super::group::Group;
@@ -166,9 +166,6 @@ impl RaftGroups {
     }
 
     async fn other_scrubbing_node(&self) -> Option<u64> {
-        if self.feature_level() < FeatureLevels::COMPARED_SETTINGS {
-            return None;
-        }
         // Each node is a member of the catalog, which is the first group.
         let catalog = self.all_stats().into_iter().next()?;
         let mut others = &catalog.voters | &catalog.learners;

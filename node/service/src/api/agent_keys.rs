@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorate_proto::agent_keys::{IDENTITY_PREFIX, TOKEN_PREFIX};
 use quorate_proto::catalog::CatalogCommand;
-use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Refusal};
+use quorate_proto::{Caller, Command, GroupId, Refusal};
 use quorate_statemachine::catalog::agent_keys::{self, AgentKeyRow};
 use quorate_statemachine::catalog::bindings;
 use sha2::{Digest, Sha256};
@@ -81,8 +81,6 @@ impl Api {
         if now >= row.key.expires_at {
             return Err(KeyError::Expired);
         }
-        // Until this node uses the level, its queries do not name their reader.
-        self.check_level(FeatureLevels::BINDINGS).map_err(|_| KeyError::Unavailable)?;
         if row.used_at.is_none_or(|at| at.0.abs_diff(now.0) >= USE_PRECISION_MS) {
             self.key_cache.lock().used.insert(id.to_owned());
         }

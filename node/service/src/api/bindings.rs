@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 use quorate_proto::bindings::{Bindings, InstallRules};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Command, FeatureLevels, GroupId, Refusal};
+use quorate_proto::{Command, GroupId, Refusal};
 use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::shard::rules;
 
@@ -46,8 +46,7 @@ impl Api {
                 return Err(refusal);
             }
         }
-        if wanted.rules.controls.tools.limits().next().is_some() && self.groups.feature_level() >= FeatureLevels::MONEY
-        {
+        if wanted.rules.controls.tools.limits().next().is_some() {
             Box::pin(Recount { api: self, org, process }.begin()).await;
         }
         Ok(())

@@ -4,7 +4,6 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use agentprocess::json;
-use quorate_proto::FeatureLevels;
 use serde::{Deserialize, Serialize};
 
 use super::calls::schema::Schema;
@@ -59,11 +58,9 @@ pub enum ToolId {
     Cancel,
     SendEvent,
     ListRuns,
-    /// Since feature level 3, like the tools below.
     GiveBack,
     Report,
     Files,
-    /// Since feature level 4, like the tools below.
     BeginCall,
     EndCall,
     RecordReads,
@@ -71,7 +68,6 @@ pub enum ToolId {
     Steps,
     Take,
     SubmitAndTake,
-    /// Since feature level 5, like the tools below.
     WithdrawAction,
     BeginAction,
     Actions,
@@ -87,23 +83,6 @@ impl ToolId {
 
     pub fn tool(self) -> &'static Tool {
         &TOOLS[self as usize]
-    }
-
-    /// The profile that has the tool, and its first feature level. `None` for a tool of the protocol.
-    pub(crate) fn extension(self) -> Option<(&'static str, u32)> {
-        if self as usize >= Self::Claimed as usize {
-            return Some((GATEWAY_PROFILE, FeatureLevels::GATEWAY));
-        }
-        if self as usize >= Self::WithdrawAction as usize {
-            return Some((ACTIONS_PROFILE, FeatureLevels::ACTIONS));
-        }
-        if self as usize >= Self::Take as usize {
-            return Some((TAKE_PROFILE, FeatureLevels::TAKE));
-        }
-        if self as usize >= Self::BeginCall as usize {
-            return Some((TOOLS_PROFILE, FeatureLevels::TOOL_JOURNAL));
-        }
-        (self as usize >= PROTOCOL_TOOLS).then_some((CLAIMS_PROFILE, FeatureLevels::GIVE_BACK))
     }
 
     pub(crate) const fn time_limit(self) -> Duration {

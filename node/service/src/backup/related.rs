@@ -12,11 +12,11 @@ use futures_util::{StreamExt as _, stream};
 use quorate_env::engine::{Batch, Engine, Table, keys};
 use quorate_proto::limits::Announcement;
 use quorate_proto::stores::History;
-use quorate_proto::{FeatureLevels, GroupId, RunId};
+use quorate_proto::{GroupId, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::held::{RestoreRow, SourceRow, is_held, restore_row};
 use quorate_statemachine::catalog::restore::{adopt_rules, total_shards};
-use quorate_statemachine::catalog::{read, stores};
+use quorate_statemachine::catalog::stores;
 use quorate_statemachine::shard::restored::announcements::{self, CallObjects, ForeignObject, FoundObjects};
 use quorate_statemachine::store::{Fatal, Overlay};
 
@@ -102,7 +102,7 @@ impl RelatedClusters {
         related.find_divergences(source.cluster(), own)?;
         // A copy repeats the calls of production, at test systems.
         let is_copy = row.copy.is_some() || restore_row(&own[&GroupId::Catalog])?.is_some_and(|row| row.copy.is_some());
-        if !is_copy && read::feature_level(&own[&GroupId::Catalog])? >= FeatureLevels::STORES {
+        if !is_copy {
             related.find_announcements(&family, own).await?;
         }
         Ok(related)

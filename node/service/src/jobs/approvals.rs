@@ -9,7 +9,7 @@ use agentprocess::time::Timestamp;
 use quorate_env::clock::Clock;
 use quorate_env::live::Live;
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{ApprovalReview, Assigned, Command, FeatureLevels, GroupId};
+use quorate_proto::{ApprovalReview, Assigned, Command, GroupId};
 use quorate_raft::groups::{GroupState, Groups};
 use quorate_statemachine::catalog::auditors::{self, Auditors};
 use quorate_statemachine::catalog::deputies::deputy_at;
@@ -46,7 +46,6 @@ pub struct Approvals<'a> {
 impl Job for Approvals<'_> {
     const NAME: &'static str = "approvals";
     const SCOPE: JobScope = JobScope::LedShards;
-    const LEVEL: u32 = FeatureLevels::BINDINGS;
     const INTERVAL: Duration = Duration::from_secs(2);
 
     async fn round(&mut self) -> Result<NextRound, String> {

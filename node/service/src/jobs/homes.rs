@@ -21,7 +21,7 @@ use quorate_model::admin::RequestIdMove;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::homes::{HomeMove, HomesCommand, LeavingIds, MovedId, ShardHomes};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Command, FeatureLevels, GroupId, Reply};
+use quorate_proto::{Command, GroupId, Reply};
 use quorate_raft::groups::Groups;
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::catalog::restore::total_shards;
@@ -43,7 +43,7 @@ pub fn status(groups: &dyn Groups) -> Option<RequestIdMove> {
 fn read(groups: &dyn Groups) -> Option<(HomeMove, Option<HomeMove>)> {
     let state = groups.local_state(GroupId::Catalog).ok()?;
     let (row, shards) = (catalog::home_move(&state).ok()?, total_shards(&state, groups.shards().initial).ok()?);
-    Some((row, row.pending(shards).filter(|_| groups.feature_level() >= FeatureLevels::MOVING_HOMES)))
+    Some((row, row.pending(shards)))
 }
 
 /// Tells the tools about the progress, so that they send each request id straight to its current home.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Command, FeatureLevels, GroupId};
+use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::{GroupState, Groups, Unavailable};
 use quorate_statemachine::catalog::restore::missing_rules;
 use quorate_statemachine::catalog::{bindings, pauses};
@@ -26,7 +26,6 @@ pub struct RepairRules<'a> {
 impl Job for RepairRules<'_> {
     const NAME: &'static str = "rules";
     const SCOPE: JobScope = JobScope::LedShards;
-    const LEVEL: u32 = FeatureLevels::BINDINGS;
     const INTERVAL: Duration = Duration::from_secs(2);
 
     async fn round(&mut self) -> Result<NextRound, String> {

@@ -9,10 +9,10 @@ use futures_util::stream::FuturesUnordered;
 use quorate_env::backoff::Backoff;
 use quorate_env::delivery::{Credentials, WebhookError, WebhookSender};
 use quorate_env::live::Live;
+use quorate_proto::GroupId;
 use quorate_proto::bindings::OutboundWebhook;
 use quorate_proto::controls::OutboundSecrets;
 use quorate_proto::webhooks::{WebhookCommand, WebhookId, WebhookMessage, WebhookQueue};
-use quorate_proto::{FeatureLevels, GroupId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::rules;
 use quorate_statemachine::shard::webhooks::{messages, queue};
@@ -51,7 +51,6 @@ impl Job for Webhooks<'_> {
     const NAME: &'static str = "webhooks";
     const SCOPE: JobScope = JobScope::LedShards;
     const WAITS_FOR_RELEASE: bool = true;
-    const LEVEL: u32 = FeatureLevels::BINDINGS;
     const INTERVAL: Duration = POLL_INTERVAL;
 
     async fn round(&mut self) -> Result<NextRound, String> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_model::admin::{Applied, ApplyRequest, BindingsQuery};
 use quorate_proto::catalog::{CatalogReply, ChangeId};
-use quorate_proto::{Caller, Code, FeatureLevels, Refusal};
+use quorate_proto::{Caller, Code, Refusal};
 use quorate_raft::groups::{GroupState, run_blocking};
 use quorate_statemachine::catalog::bindings::Proposal;
 use quorate_statemachine::catalog::{bindings, executed, read};
@@ -75,7 +75,6 @@ impl Operations {
     }
 
     async fn change_bindings(&self, caller: &Caller, id: ChangeId, change: &Change) -> Result<Applied, OperationError> {
-        self.api.require_level(FeatureLevels::BINDINGS).await?;
         let catalog = self.catalog().await?;
         let mut applied = Applied { process: change.process.clone(), ..Applied::default() };
         let mut reply = executed(&catalog, id)?.filter(|_| !change.query.dry_run).transpose()?;

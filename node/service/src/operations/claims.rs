@@ -1,9 +1,9 @@
 //! Ends a claim whose holder hangs or is gone (CLAIM-GIVE-BACK).
 
 use quorate_model::admin::{EndClaimRequest, EndedClaim};
+use quorate_proto::RunId;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
-use quorate_proto::{FeatureLevels, RunId};
 use quorate_statemachine::shard::refuse::{claimed_by_another_holder, not_claimed, run_not_found};
 
 use super::runs::check_reason;
@@ -18,7 +18,6 @@ impl Operations {
         run: &str,
         EndClaimRequest { step, holder, reason, dry_run }: EndClaimRequest,
     ) -> Result<EndedClaim, OperationError> {
-        self.api.require_level(FeatureLevels::GIVE_BACK).await?;
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         let ended = EndedClaim { run: run.to_string(), step: step.clone(), holder: None, dry_run };
         if dry_run {

@@ -4,7 +4,7 @@ use agentprocess::{Document, hex};
 use quorate_model::admin::{Applied, BindingsOfDraft};
 use quorate_model::bindings::{BindingsFile, weaker_rules};
 use quorate_proto::catalog::{DraftBindings, ImportDraft, SetBindings};
-use quorate_proto::{Caller, Code, FeatureLevels, Refusal, codec};
+use quorate_proto::{Caller, Code, Refusal, codec};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::{bindings, read};
 use sha2::{Digest as _, Sha256};
@@ -104,11 +104,6 @@ impl Operations {
             }
             Err(error) => return Err(error),
         }
-        self.api.require_level(FeatureLevels::DRAFT_BINDINGS).await.map_err(|refusal| {
-            refusal.with_issues(vec![
-                "quorate process apply publishes steps and bindings together, without a draft".to_owned(),
-            ])
-        })?;
         Ok(Some(own))
     }
 

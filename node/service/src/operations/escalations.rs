@@ -13,7 +13,7 @@ use quorate_model::admin::{
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::question::Answer;
 use quorate_proto::shard::Action;
-use quorate_proto::{Code, FeatureLevels, Refusal, WorkItemId};
+use quorate_proto::{Code, Refusal, WorkItemId};
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::questions::table::Denial;
 use sha2::{Digest, Sha256};
@@ -141,7 +141,6 @@ impl Operations {
         group: &str,
         request: ReturnGroupRequest,
     ) -> Result<ReturnedGroup, OperationError> {
-        self.api.require_level(FeatureLevels::GIVE_BACK).await?;
         let (until, limit) = check(group, &request)?;
         let ReturnGroupRequest { note, dry_run, .. } = request;
         let (mut items, mut read, mut is_past_until) = (Vec::new(), 0, false);

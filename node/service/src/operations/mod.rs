@@ -65,7 +65,7 @@ use agentprocess::{Document, Issue, json};
 use quorate_env::live::Live;
 use quorate_model::admin::NodeDiagnostics;
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId};
-use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Refusal, Reply};
+use quorate_proto::{Caller, Command, GroupId, Refusal, Reply};
 use quorate_raft::groups::{GroupState, Unavailable};
 use quorate_statemachine::rights;
 use quorate_statemachine::store::Fatal;
@@ -82,7 +82,6 @@ pub use drafts::{DraftPreview, PROFILES, profiles};
 pub use error::OperationError;
 pub use people::NewComment;
 pub use present_bindings::PresentBindings;
-pub use restore_checklist::unknown_announcements;
 
 use crate::api::{Api, Names};
 use crate::backup::Stores;
@@ -111,7 +110,7 @@ pub struct Operations {
     pub operated_by: Live<OperatedBy>,
     pub has_seen_group: HasSeenGroup,
     pub retention: Rules,
-    /// The profiles that `describe` lists at every feature level.
+    /// The profiles that `describe` lists.
     pub profiles: Vec<&'static str>,
     /// The tools that `describe` lists.
     pub tools: Vec<&'static str>,
@@ -138,9 +137,7 @@ impl Operations {
     /// For a change that writes to several runs: refuses an id that was used with another body. The shards cannot do that, since
     /// the other body may name other runs.
     async fn reserve_change(&self, caller: &Caller, id: ChangeId) -> Result<(), OperationError> {
-        if self.api.has_level(FeatureLevels::RESERVED_CHANGES).await? {
-            self.change_catalog(caller, id, CatalogCommand::ReserveChange).await?;
-        }
+        self.change_catalog(caller, id, CatalogCommand::ReserveChange).await?;
         Ok(())
     }
 

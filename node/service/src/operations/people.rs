@@ -5,7 +5,7 @@ use quorate_proto::catalog::{CatalogCommand, ChangeId, SuggestedBindings, Sugges
 use quorate_proto::comment::{COMMENT_CHARS_MAX, Comment, Question};
 use quorate_proto::shard::{Action, Decide, Decision, Notification, ShardCommand};
 use quorate_proto::views::NoticeDetails;
-use quorate_proto::{Assigned, Code, Command, FeatureLevels, GroupId, RunId, ShardedId};
+use quorate_proto::{Assigned, Code, Command, GroupId, RunId, ShardedId};
 use quorate_statemachine::catalog::suggestions::{self, Suggestion};
 use quorate_statemachine::shard::run::notices::Receivers;
 use quorate_views::View as _;
@@ -34,7 +34,6 @@ impl Operations {
         run: RunId,
         new: NewComment,
     ) -> Result<(), OperationError> {
-        self.api.require_level(FeatureLevels::FOLLOW_UP).await?;
         let text = new.text.trim().replace("\r\n", "\n");
         let length = text.chars().count();
         if !(1..=COMMENT_CHARS_MAX).contains(&length) {
@@ -78,7 +77,6 @@ impl Operations {
         (item, snapshot): (String, String),
         count: u32,
     ) -> Result<(), OperationError> {
-        self.api.require_level(FeatureLevels::FOLLOW_UP).await?;
         let run = item_id(&item)?.run;
         let decide = Decide { run, work_item: item, snapshot, decision: Decision::ApprovedAmong { count } };
         Ok(self.api.repair_run(caller, id, run, Action::Decide(Box::new(decide))).await?)
@@ -92,7 +90,6 @@ impl Operations {
         source: String,
         bindings: Option<SuggestedBindings>,
     ) -> Result<(), OperationError> {
-        self.api.require_level(FeatureLevels::FOLLOW_UP).await?;
         let bindings_bytes =
             bindings.as_ref().map_or(0, |(SuggestedBindings::Text(text) | SuggestedBindings::Of(text))| text.len());
         if source.len() + bindings_bytes > SUGGESTION_BYTES_MAX {
@@ -109,7 +106,6 @@ impl Operations {
         let is_new = suggestions::source(&self.catalog().await?, &org, &process, &caller.id)?.is_none();
         let by = caller.id.clone();
         let command = if let Some(bindings) = bindings {
-            self.api.require_level(FeatureLevels::DRAFT_BINDINGS).await?;
             let suggested = Box::new(SuggestedFiles { source, bindings });
             CatalogCommand::SuggestWithBindings { org: org.clone(), process: process.clone(), by, suggested }
         } else {
@@ -145,7 +141,6 @@ impl Operations {
         by: String,
     ) -> Result<(), OperationError> {
         caller.check(&process)?;
-        self.api.require_level(FeatureLevels::FOLLOW_UP).await?;
         self.change_catalog(caller, id, CatalogCommand::Suggest { org: caller.org.clone(), process, by, source: None })
             .await
             .map(drop)

@@ -3,7 +3,7 @@
 use quorate_model::admin::{PageQuery, ProcessItem, ProcessPage, Version, VersionPage};
 use quorate_model::bindings::unapproved_writes;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
-use quorate_proto::{Caller, Code, FeatureLevels};
+use quorate_proto::{Caller, Code};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::catalog::names::label;
@@ -125,7 +125,6 @@ impl Operations {
         (process, version): (&str, u32),
         retired: bool,
     ) -> Result<Version, OperationError> {
-        self.api.require_level(FeatureLevels::REPAIRS).await?;
         let (org, by) = (caller.org.clone(), caller.id.clone());
         let change = CatalogCommand::RetireVersion { org, process: process.to_owned(), version, retired, by };
         self.change_catalog(caller, id, change).await?;

@@ -9,7 +9,7 @@ use axum::extract::{Query, State};
 use axum::response::Response;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_model::view::allowed::Sums;
-use quorate_proto::{FeatureLevels, InboxItem, WorkItemId};
+use quorate_proto::{InboxItem, WorkItemId};
 use quorate_service::api::Names;
 use quorate_service::operations::Human;
 use quorate_statemachine::catalog::bindings;
@@ -42,15 +42,13 @@ pub(super) struct BatchLink {
 }
 
 pub(super) fn offers(
-    web: &Web,
     catalog: &dyn Read,
     visitor: &Visitor,
     (items, search): (&[&InboxItem], &str),
     versions: &Versions,
 ) -> Result<Vec<BatchLink>, PageError> {
-    let has_level = web.api.check_level(FeatureLevels::FOLLOW_UP).is_ok();
     let mut counts = BTreeMap::new();
-    for item in items.iter().filter(|item| has_level && Kind::of(item, versions) == Kind::Approval) {
+    for item in items.iter().filter(|item| Kind::of(item, versions) == Kind::Approval) {
         *counts.entry((&item.process, &item.step)).or_insert(0) += 1;
     }
     let mut offers = Vec::new();

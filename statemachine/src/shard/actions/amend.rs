@@ -1,4 +1,4 @@
-//! Lets an approver leave out actions, or correct one. Since feature level 6.
+//! Lets an approver leave out actions, or correct one.
 //!
 //! For example, Kim corrects the 48 of action 1 to 40. An action is its arguments, so that call is action 2, and takes the place of action 1
 //! in the list. No work item has shown action 2, so no approval allows it yet: each one is [asked again](super::voiding).
@@ -10,15 +10,16 @@ use agentprocess::json::{Object, Value};
 use quorate_proto::actions::ActionRule;
 use quorate_proto::condition::at;
 use quorate_proto::tools::{ToolCall, ToolRules};
-use quorate_proto::{Code, FeatureLevels, Refusal, codec};
+use quorate_proto::{Code, Refusal, codec};
 
 use super::context::Context;
 use super::plan::{self, Action, Plan};
 use super::propose::Proposal;
 use super::state::State;
 use super::voiding::VoidedApprovals;
-use super::{completion, correction, judge, level_6, references, shown};
+use super::{completion, correction, judge, references, shown};
 use crate::gates::following;
+use crate::replay;
 use crate::shard::refuse::{self, CommandError};
 use crate::shard::rules;
 use crate::shard::run::advance::position;
@@ -26,7 +27,6 @@ use crate::shard::run::change::Change;
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::event::{Amendment, Correction, Shown, ToolEvent};
 use crate::shard::run::gates::{self, Facts};
-use crate::shard::storage::read;
 use crate::shard::tools::conceal::ACTION_BYTES_MAX;
 use crate::shard::tools::event;
 use crate::store::Fatal;
@@ -217,8 +217,8 @@ impl AmendableApproval {
         };
         let old = Value::from(action.call.arguments.clone());
         let new = correction::corrected(rule, &old, pointer, typed).map_err(invalid)?;
-        if read::feature_level(facts.store())? < FeatureLevels::EFFECTS {
-            level_6::check_correction(self.definition(action), &new, pointer).map_err(invalid)?;
+        if !replay::CORRECTIONS_CHECKED_BY_NODE.applies(facts.store())? {
+            replay::level_6::check_correction(self.definition(action), &new, pointer).map_err(invalid)?;
         }
         if value_bytes(&new) > ACTION_BYTES_MAX {
             return Err(invalid(format!("The arguments of an action have at most {} KiB.", ACTION_BYTES_MAX >> 10)));

@@ -7,13 +7,12 @@
 //! The maker also says where it would send the call. The entry has that after the hash, on a line of its own.
 
 use agentprocess::json::Value;
-use quorate_proto::FeatureLevels;
 use quorate_proto::question::{DefinitionDoubt, MovedDestination};
 use quorate_views::actions::Definition;
 
 use super::context::Context;
+use crate::replay;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::store::Fatal;
 
 const SAME: &str = "same:";
@@ -26,7 +25,7 @@ pub(super) struct Comparison<'a> {
     pub(super) moved: Option<MovedDestination>,
 }
 
-/// The `schema` of an entry. Since feature level 7.
+/// The `schema` of an entry.
 pub fn with_destination(schema: &str, destination: &str) -> String {
     format!("{schema}\n{destination}")
 }
@@ -34,7 +33,7 @@ pub fn with_destination(schema: &str, destination: &str) -> String {
 impl<'a> Comparison<'a> {
     pub(super) fn of(facts: Facts<'_>, tool: &str, stated: Option<&'a str>) -> Result<Self, Fatal> {
         let context = Context::of(facts)?;
-        let has_destinations = read::feature_level(facts.store())? >= FeatureLevels::EFFECTS;
+        let has_destinations = replay::DESTINATIONS.applies(facts.store())?;
         let Some((schema, to)) = stated.and_then(|text| text.split_once('\n')).filter(|_| has_destinations) else {
             return Ok(Self::of_schema(facts, context.has_definition(tool), stated));
         };

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::Object;
 use agentprocess::{Process, StepIndex, StepKind, Target};
-use quorate_proto::FeatureLevels;
 use quorate_proto::released_texts::ACTIONS_ISSUE;
 use quorate_proto::tools::ToolRules;
 use quorate_views::texts::OR_ESCALATE;
@@ -13,12 +12,12 @@ use super::plan::{Action, List, Plan};
 use super::state::State;
 use super::{judge, references, state};
 use crate::gates::following;
+use crate::replay;
 use crate::shard::rules;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::shard::tools::event;
 use crate::store::Fatal;
 
@@ -65,7 +64,7 @@ fn of_draft(facts: Facts<'_>, rules: &ToolRules, plan: &Plan, draft: &List) -> R
         let Action { call, row, .. } = Action::of(facts, number)?;
         if let Some(why) = references::check(&call.arguments.into(), &|action| earlier.contains(&action)) {
             // A finished action needs no result any more. It can refer to a corrected action of an earlier round.
-            let is_exempt = read::feature_level(facts.store())? >= FeatureLevels::EFFECTS;
+            let is_exempt = replay::FINISHED_NEEDS_NO_RESULT.applies(facts.store())?;
             if !(is_exempt && State::of(facts, &row)?.is_finished()) {
                 issues.push(format!("Withdraw action {number}. {why}"));
             }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
 use agentprocess::json::Value;
-use quorate_proto::FeatureLevels;
 use quorate_proto::tools::{ToolRule, ToolRules};
 use quorate_views::Raw;
 use quorate_views::claim::{ActionDecision, DecidedAction, OpenAction, StepActions};
@@ -15,7 +14,6 @@ use super::{secrets, state};
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::event::{Event, Record, ToolEvent};
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::store::Fatal;
 
 /// Maximum size of the arguments in all decisions of a claim. Further actions have only their number and their tool.
@@ -33,11 +31,10 @@ pub(crate) fn of_claim(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Re
     }
     let proposed = rules.actions().filter(|bound| bound.action.proposed_in.contains(id));
     let reads = rules.actions().filter(|bound| !bound.action.reads_if.0.is_empty()).map(|bound| bound.tool);
-    let level = read::feature_level(facts.store())?;
     let mut view = StepActions {
         propose: proposed.map(|bound| (bound.tool.to_owned(), bound.rule.view())).collect(),
         reads: reads.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect(),
-        binds_destinations: level >= FeatureLevels::EFFECTS,
+        binds_destinations: true,
         follows_settlement: !queue.is_empty() && follows_settlement(facts, step)?,
         ..StepActions::default()
     };
@@ -48,14 +45,11 @@ pub(crate) fn of_claim(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Re
         }
         view.make = Some(make);
     }
-    if level >= FeatureLevels::AMENDMENTS {
-        let context = Context::of(facts)?;
-        let mut teller =
-            ClaimViewBuilder { facts, rules, context: &context, position, bytes_left: ARGUMENTS_BYTES_MAX };
-        let rejections = teller.rejections()?;
-        view.decisions = [teller.amendments()?, rejections].concat();
-        view.definitions = Some(context.definitions(facts)?);
-    }
+    let context = Context::of(facts)?;
+    let mut teller = ClaimViewBuilder { facts, rules, context: &context, position, bytes_left: ARGUMENTS_BYTES_MAX };
+    let rejections = teller.rejections()?;
+    view.decisions = [teller.amendments()?, rejections].concat();
+    view.definitions = Some(context.definitions(facts)?);
     Ok(Some(view))
 }
 

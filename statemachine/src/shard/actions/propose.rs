@@ -2,19 +2,19 @@
 
 use agentprocess::StepIndex;
 use agentprocess::json::{Value, canonical};
+use quorate_proto::codec;
 use quorate_proto::tools::{ToolCall, ToolRules, Try};
-use quorate_proto::{FeatureLevels, codec};
 use quorate_views::texts::OR_ESCALATE;
 use sha2::{Digest, Sha256};
 
 use super::plan::{self, Action, ActionRow, List, Plan};
 use super::{judge, lineage, references};
+use crate::replay;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates::Facts;
 use crate::shard::storage::keys::Key;
-use crate::shard::storage::read;
 use crate::shard::tools::calls::WHOLE_CLAIM;
 use crate::shard::tools::conceal::ACTION_BYTES_MAX;
 use crate::shard::tools::objection::Objection;
@@ -72,7 +72,7 @@ pub(crate) fn add(
     let number = present(proposed);
     // The same call can have its keys in another order, and people may have approved the one in the list of another step.
     let is_fixed = plan.fixed_for(Facts::of(change), |_| true).contains(&number);
-    if number != proposed || (is_fixed && read::feature_level(change.store)? >= FeatureLevels::EFFECTS) {
+    if number != proposed || (is_fixed && replay::APPROVED_KEY_ORDER.applies(change.store)?) {
         let Action { call, copy, .. } = Action::of(Facts::of(change), number)?;
         proposal = Proposal { call, copy, ..proposal };
     }

@@ -1,4 +1,4 @@
-//! The writing calls of all runs, for their list and for the audit log. Since feature level 5.
+//! The writing calls of all runs, for their list and for the audit log.
 //!
 //! Each event about such a call gets a row with the public fields of its audit entry ([`entries`]). Each call also gets a row with
 //! what has become of it, and is in one index for each of its properties ([`rows`]). The list joins these indexes ([`page`]).
@@ -8,18 +8,17 @@
 
 pub(crate) mod amendments;
 pub(crate) mod arguments;
-mod consents;
+pub(crate) mod consents;
 pub(crate) mod entries;
 pub mod erasure;
-pub(crate) mod old_calls;
 pub(crate) mod page;
 pub mod rows;
 
 use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
+use quorate_proto::RunId;
 use quorate_proto::views::RecordedRule;
-use quorate_proto::{FeatureLevels, RunId};
 use quorate_views::Lenient;
 
 use self::consents::Consents;
@@ -28,9 +27,9 @@ use super::run::change::{Change, WriteBatch};
 use super::run::event::{Event, JournalRow, ToolEvent};
 use super::run::head::Head;
 use super::storage::keys::{Key, Tag};
-use super::storage::read;
 use super::tools::Calls;
 use super::tools::calls::CallKind;
+use crate::replay;
 use crate::store::{Fatal, Read, Store};
 
 /// Follows each change of a run. `writes` must have its calls. Returns whether the change is an agent's, and needs a row in the
@@ -45,7 +44,7 @@ pub(crate) fn update(
     entries::store_answer(change, by, *revision, row, writes);
     let stored = stored_calls(writes)?;
     let event = tool_event(row);
-    if (stored.is_empty() && event.is_none()) || read::feature_level(change.store)? < FeatureLevels::OUTCOMES {
+    if (stored.is_empty() && event.is_none()) || !replay::OUTCOMES.applies(change.store)? {
         return Ok(false);
     }
     for calls in &stored {

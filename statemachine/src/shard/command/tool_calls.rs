@@ -6,10 +6,11 @@ use quorate_proto::question::Question;
 use quorate_proto::shard::Token;
 use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, ToolRule, Try};
 use quorate_proto::views::RecordedRule;
-use quorate_proto::{CallerKind, Code, FeatureLevels, Grant, Refusal, Reply};
+use quorate_proto::{CallerKind, Code, Grant, Refusal, Reply};
 use quorate_views::texts::DO_NOT_CALL;
 
 use super::{Call, CommandResult};
+use crate::replay;
 use crate::shard::limits::late;
 use crate::shard::questions::ask::ask;
 use crate::shard::refuse::{self, CommandError};
@@ -17,7 +18,6 @@ use crate::shard::run::advance::fail_step;
 use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::event::{Event, ToolEvent};
 use crate::shard::run::gates;
-use crate::shard::storage::read;
 use crate::shard::tools::check::{self, Permission};
 use crate::shard::tools::objection::Objection;
 use crate::shard::tools::{self, CallRow, Calls, NewCall, conceal, event, receipts, size};
@@ -131,7 +131,7 @@ pub(super) fn refuse_call(
         return Err(refusal.into());
     }
     let mut events = vec![event(token.step, ToolEvent::Refused { call: asked.call, reason })];
-    if read::feature_level(change.store)? >= FeatureLevels::AMENDMENTS {
+    if replay::EXPLAINED_REFUSALS.applies(change.store)? {
         events.push(event(token.step, ToolEvent::Explained { objection: objection.to_json() }));
     }
     events.extend(asked.description);

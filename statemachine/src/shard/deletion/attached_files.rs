@@ -1,10 +1,11 @@
 //! Files that belong to a run although its journal does not cite them: those of inputs, comments and refused work, and those that a report
-//! names. They are deleted with the run. Since feature level 3.
+//! names. They are deleted with the run.
 
 use quorate_proto::comment::COMMENTS_PER_RUN_MAX;
 use quorate_proto::shard::{Action, Decision, FileCheck, Write};
-use quorate_proto::{CallerKind, FeatureLevels, FileId, RunId};
+use quorate_proto::{CallerKind, FileId, RunId};
 
+use crate::replay;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::attached_range;
@@ -59,7 +60,7 @@ pub(crate) fn attach_refused(store: &mut dyn Store, write: &Write) -> Result<(),
     });
     let files: Vec<FileId> = cited.filter_map(|item| item.reference.parse().ok()).collect();
     if files.is_empty()
-        || read::feature_level(store)? < FeatureLevels::GIVE_BACK
+        || !replay::ATTACHED_FILES.applies(store)?
         || read::head(store, &write.caller.org, run)?.is_none()
     {
         return Ok(());

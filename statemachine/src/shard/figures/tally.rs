@@ -5,16 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::json::{Number, Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{Process, Question, QuestionKind, Step};
-use quorate_proto::FeatureLevels;
 use quorate_proto::figures::{CheckVerdict, Counter, StepCounter, THRESHOLDS, Tally, add_counts, bucket};
 use quorate_views::record::{CheckAnswer, Verdict};
 
+use crate::replay;
 use crate::shard::people::refused_calls;
 use crate::shard::run::event::{Event, Record, ToolEvent};
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
-use crate::shard::storage::read;
 use crate::shard::submission::blind::judges;
 use crate::store::{Fatal, Read};
 
@@ -52,7 +51,7 @@ pub(super) fn tally(store: &dyn Read, definitions: &Definitions, head: &Head, co
         attempts: BTreeMap::new(),
         reached: BTreeSet::new(),
         verdicts: BTreeMap::new(),
-        has_details: read::feature_level(store)? >= FeatureLevels::TRUST,
+        has_details: replay::FIGURE_DETAILS.applies(store)?,
         is_counting: false,
         tally: Tally::new(),
     };

@@ -1,4 +1,4 @@
-//! Tells an approver what the limits know before she decides. Since feature level 6.
+//! Tells an approver what the limits know before she decides.
 //!
 //! The shard of the run says what each action would add to which counter ([`probes`]). A node reads those counters, and joins both
 //! ([`findings`]). Nothing is reserved, so the limits judge each call again when it begins.
@@ -14,10 +14,11 @@ use quorate_proto::forecast::{AfterApproval, Demand, LimitFinding, LimitState, P
 use quorate_proto::limits::{CounterId, Full};
 use quorate_proto::question::LimitUnit;
 use quorate_proto::tools::ToolRule;
-use quorate_proto::{Caller, FeatureLevels, Grant, WorkItemId};
+use quorate_proto::{Caller, Grant, WorkItemId};
 
 use super::demand::{BoundLimit, Demands};
 use super::recount;
+use crate::replay;
 use crate::shard::actions::plan::{Action, Plan};
 use crate::shard::actions::references;
 use crate::shard::actions::state::State;
@@ -234,7 +235,7 @@ fn with_consequence(finding: LimitFinding, probe: &Probe, extent: Extent, earlie
 pub(crate) fn accept_seen(change: &mut Change, rules: &RunRules, item: u32, approver: &Caller) -> Result<(), Fatal> {
     let parse = |grant| if let Grant::Saw(text) = grant { Seen::parse(text) } else { None };
     let mut seen: Vec<_> = approver.grants().filter_map(parse).take(SEEN_MAX).collect();
-    if seen.is_empty() || read::feature_level(change.store)? < FeatureLevels::MONEY {
+    if seen.is_empty() || !replay::SEEN_LIMITS.applies(change.store)? {
         return Ok(());
     }
     let mut probes = probes(change, rules, item, approver)?;

@@ -1,4 +1,4 @@
-//! Counts the calls that may have happened, but have no reservation. Since feature level 6.
+//! Counts the calls that may have happened, but have no reservation.
 //!
 //! For example, Kim says that a payment did not happen, and cancels its run. Its counter deletes the reservation. A day later, she finds
 //! the payment and corrects her answer. The run's shard then stores a *late use*, which its leader sends to the counter.
@@ -6,15 +6,16 @@
 use agentprocess::StepIndex;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
+use quorate_proto::RunId;
 use quorate_proto::call_state::CallNews;
 use quorate_proto::codec::{self, Named};
 use quorate_proto::limits::{LateUse, UseId};
 use quorate_proto::tools::{ToolCall, ToolRule};
 use quorate_proto::views::RecordedRule;
-use quorate_proto::{FeatureLevels, RunId};
 use quorate_views::Lenient;
 
 use super::demand::{BoundLimit, short_hash};
+use crate::replay;
 use crate::shard::actions::plan::{Action, Plan};
 use crate::shard::actions::state::State;
 use crate::shard::actions::{make, skip, tiers};
@@ -23,7 +24,6 @@ use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates::Facts;
 use crate::shard::storage::keys::{Key, Tag};
-use crate::shard::storage::read;
 use crate::shard::tools::{CallRow, view};
 use crate::store::{Fatal, Read, Store};
 
@@ -87,7 +87,7 @@ pub(super) fn is_approved(rule: &Object) -> bool {
 }
 
 fn count(change: &mut Change, step: StepIndex, counted: &LateCall<'_>) -> Result<(), Fatal> {
-    if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
+    if !replay::LATE_USES.applies(change.store)? {
         return Ok(());
     }
     let rules = rules::tools(change.store, &change.head.org, &change.head.process)?;

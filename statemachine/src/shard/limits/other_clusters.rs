@@ -1,4 +1,4 @@
-//! Finds the calls that another cluster has announced for the same step, whatever their arguments. Since feature level 7.
+//! Finds the calls that another cluster has announced for the same step, whatever their arguments.
 //!
 //! For example, a cluster pays an invoice, and is lost before its backup has the proposal. After the restore, the agent words the
 //! purpose differently, so the call's own object does not exist. But the old cluster has also listed its call under the step. No action
@@ -9,23 +9,22 @@ use std::collections::BTreeSet;
 use agentprocess::StepIndex;
 use agentprocess::json::{Value, canonical};
 use agentprocess::time::Timestamp;
-use quorate_proto::FeatureLevels;
 use quorate_proto::limits::{Announcement, Clearance, Obstacle};
 use quorate_proto::question::{EarlierEffect, EarlierEffects, Question};
 
 use super::admission::{identity, identity_of_action, object_name, start_request};
+use crate::replay;
 use crate::shard::actions::plan::{Action, ActionRow, Plan};
 use crate::shard::actions::{effects, make, skip};
 use crate::shard::questions::waivers::{Waiver, Waivers};
 use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::shard::tools::NewCall;
 use crate::store::Fatal;
 
 /// The object that lists the call of an action under its step and tool.
 pub(super) fn announcement_in_step(change: &Change, new: &NewCall) -> Result<Option<Announcement>, Fatal> {
-    if new.row.details.action.is_none() || read::feature_level(change.store)? < FeatureLevels::EFFECTS {
+    if new.row.details.action.is_none() || !replay::STEP_ANNOUNCEMENTS.applies(change.store)? {
         return Ok(None);
     }
     let head = &change.head;

@@ -1,21 +1,21 @@
 //! Gives a step to people with a question, and finds that question again.
 
 use agentprocess::StepIndex;
+use quorate_proto::Assigned;
 use quorate_proto::codec::Named;
 use quorate_proto::limits::AllowedBy;
 use quorate_proto::question::{Question, StopCause};
-use quorate_proto::{Assigned, FeatureLevels};
 
-use super::released::subjects;
+use crate::replay;
+use crate::replay::questions::subjects;
 use crate::shard::run::advance::{assignee, position};
 use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::event::Event;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::store::Fatal;
 
 pub(crate) fn ask(change: &mut Change, step: StepIndex, question: Question) -> Result<(), Fatal> {
-    if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
+    if !replay::QUESTIONS.applies(change.store)? {
         return subjects::ask(change, step, &question);
     }
     // The second of two people is asked in the group of the first.

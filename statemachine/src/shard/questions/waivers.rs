@@ -2,13 +2,13 @@
 
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
-use quorate_proto::FeatureLevels;
 use quorate_proto::codec::{self, Named};
 use quorate_proto::question::{Answer, Question, QuestionKind, StopCause};
 use serde::{Deserialize, Serialize};
 
-use super::released::subjects;
 use super::seen::Acceptance;
+use crate::replay;
+use crate::replay::questions::subjects;
 use crate::shard::actions::comparison::with_destination;
 use crate::shard::actions::plan::Plan;
 use crate::shard::run::advance::position;
@@ -16,7 +16,6 @@ use crate::shard::run::change::Change;
 use crate::shard::run::gates::Facts;
 use crate::shard::run::head::{Completion, StepHead};
 use crate::shard::storage::keys::Key;
-use crate::shard::storage::read;
 use crate::store::Fatal;
 
 /// `attempt` is how often the step had completed before, so a rework ends such a waiver.
@@ -40,7 +39,7 @@ pub(crate) enum Waiver {
     Answer(StoredAnswer),
 }
 
-/// An answer that has changed which calls a step makes. Since feature level 7.
+/// An answer that has changed which calls a step makes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StoredAnswer {
     pub(crate) revision: u64,
@@ -157,7 +156,7 @@ pub(crate) fn grant(
 ) -> Result<(), Fatal> {
     let mut waivers = asked_for(question, position(step)?, &change.head.steps[step]);
     waivers.retain(|waiver| !matches!(waiver, Waiver::Limit { name, .. } if !limits.contains(name)));
-    if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
+    if !replay::QUESTIONS.applies(change.store)? {
         return subjects::grant(change, &waivers, person);
     }
     let first = if let Question::StoppedCall(stopped) = question { stopped.first_person.first() } else { None };

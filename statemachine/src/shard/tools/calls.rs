@@ -7,12 +7,13 @@
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
 use quorate_proto::tools::{CallOutcome, ToolCall, ToolRules, Try};
-use quorate_proto::{FeatureLevels, RunId, codec};
+use quorate_proto::{RunId, codec};
 use quorate_views::Lenient;
 use quorate_views::tool_rule::ToolRuleView;
 use serde::{Deserialize, Serialize};
 
 use super::conceal;
+use crate::replay;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, ToolEvent};
@@ -20,7 +21,6 @@ use crate::shard::run::gates::Facts;
 use crate::shard::run::head::{Pointer, StepHead};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::Key;
-use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Row};
 
 /// An agent that names no tries has one for each claim, and gets what it got from 0.3.0 within it.
@@ -245,7 +245,7 @@ impl Calls {
     /// Returns a step's calls, including what the change has stored so far. They have their details exactly from feature level 5 on.
     pub(crate) fn in_change(change: &Change, step: StepIndex) -> Result<Self, Fatal> {
         let mut calls = Self::with_written(Facts::of(change), position(step)?)?;
-        if !calls.has_details && read::feature_level(change.store)? >= FeatureLevels::OUTCOMES {
+        if !calls.has_details && replay::OUTCOMES.applies(change.store)? {
             calls.add_details(&change.journal, &change.head.steps[step])?;
         }
         Ok(calls)

@@ -1,17 +1,16 @@
-//! Compares what a step has done with what its rules expect. A model that says "Paid." has proved nothing. Since feature level 5.
+//! Compares what a step has done with what its rules expect. A model that says "Paid." has proved nothing.
 
 use agentprocess::StepIndex;
-use quorate_proto::FeatureLevels;
 use quorate_proto::released_texts::CALLS_ISSUE;
 use quorate_proto::tools::{CallOutcome, ToolRule};
 
 use super::conceal::{digest, digests};
 use super::{Calls, view};
+use crate::replay;
 use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::gates::Facts;
-use crate::shard::storage::read;
 use crate::store::Fatal;
 
 /// Why an agent cannot complete the step yet. A test run has no real effects, so it requires none.
@@ -23,7 +22,7 @@ pub(crate) fn issues(change: &Change, step: StepIndex) -> Result<Vec<String>, Fa
 
 /// Records the restricted tools that a just completed step has not called successfully.
 pub(crate) fn record_omitted(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
-    if read::feature_level(change.store)? < FeatureLevels::OUTCOMES {
+    if !replay::OMITTED_TOOLS.applies(change.store)? {
         return Ok(());
     }
     for tool in not_done(change, step, ToolRule::has_limits)? {

@@ -1,4 +1,4 @@
-//! The index of the calls that wait for a person, also in runs that have ended. Since feature level 5.
+//! The index of the calls that wait for a person, also in runs that have ended.
 //!
 //! Such a run has no row [`Key::Ended`], like one with a legal hold. So retention does not find it.
 
@@ -50,7 +50,7 @@ pub(crate) fn numbers(calls: &Calls, step: &StepHead) -> BTreeSet<u32> {
 }
 
 /// Makes the index agree with the calls, which the caller then stores. Tells the owners and the operators of new ones.
-pub(super) fn update(change: &mut Change, calls: &mut Calls) -> Result<(), Fatal> {
+pub(crate) fn update(change: &mut Change, calls: &mut Calls) -> Result<(), Fatal> {
     let step = calls.position as StepIndex;
     let waiting = numbers(calls, &change.head.steps[step]);
     let mut has_new = false;

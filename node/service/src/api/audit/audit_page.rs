@@ -6,15 +6,15 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::future::try_join_all;
 use quorate_model::sentence::subject_name;
+use quorate_proto::ask::{self};
 use quorate_proto::views::AuditEntry;
-use quorate_proto::{AuditKey, GroupId, Query, QueryAnswer, Refusal, RunId, codec};
+use quorate_proto::{AuditKey, GroupId, Refusal, RunId, codec};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::shard::search_terms::fold;
 
 use super::audit_log::{PAGE_ENTRIES, Position, ShowCatalogEntry, Source, read_position};
 use crate::api::access::server_reader;
-use crate::api::envelope::retry;
 use crate::api::{Api, Names};
 
 /// Maximum number of entries that one call reads, even if few of them match.
@@ -118,10 +118,8 @@ impl Api {
         }
         // A page can be empty although there are more entries.
         while source.entries.is_empty() && source.has_more {
-            let query = Query::AuditBefore { org: org.to_owned(), before: source.after, limit: PAGE_ENTRIES };
-            let QueryAnswer::Audit(page) = self.query(source.group, query).await? else {
-                return Err(retry("unexpected answer of the shard"));
-            };
+            let query = ask::AuditBefore { org: org.to_owned(), before: source.after, limit: PAGE_ENTRIES };
+            let page = self.query(source.group, query).await?;
             source.has_more = page.more.is_some();
             source.after = page.more.filter(|_| page.rows.is_empty()).unwrap_or(source.after);
             source.entries.extend(page.rows);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use agentprocess::json::Object;
 use quorate_proto::catalog::{AuditNote, CatalogCommand, ChangeId};
 use quorate_proto::views::{Change, Event, EventKind};
-use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Refusal, RunId, codec};
+use quorate_proto::{Caller, Command, GroupId, Refusal, RunId, codec};
 use quorate_statemachine::catalog::executed;
 use quorate_views::Lenient;
 use sha2::{Digest as _, Sha256};
@@ -27,7 +27,6 @@ fn id_of(subject: &impl serde::Serialize) -> ChangeId {
 }
 
 impl Api {
-    /// Adds none before feature level 4.
     pub async fn note(&self, caller: &Caller, process: &str, what: &str, details: Vec<String>) -> Result<(), Refusal> {
         let id = ChangeId { request: random_bytes()?, body: [0; 16] };
         self.note_once(caller, id, process, AuditNote { what: what.to_owned(), run: None, details }).await
@@ -62,9 +61,7 @@ impl Api {
     }
 
     async fn note_once(&self, caller: &Caller, id: ChangeId, process: &str, note: AuditNote) -> Result<(), Refusal> {
-        if !self.has_level(FeatureLevels::CONTROLS).await?
-            || self.read(GroupId::Catalog, |catalog| executed(catalog, id)).await?.is_some()
-        {
+        if self.read(GroupId::Catalog, |catalog| executed(catalog, id)).await?.is_some() {
             return Ok(());
         }
         let (org, by, process) = (caller.org.clone(), caller.id.clone(), process.to_owned());

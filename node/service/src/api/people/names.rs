@@ -10,7 +10,7 @@ use quorate_model::view::{Run, RunContext, RunView, own_part};
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::pauses::PauseScope;
 use quorate_proto::titles::Titles;
-use quorate_proto::{Caller, Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
+use quorate_proto::{Caller, Command, GroupId, Refusal, RunId};
 use quorate_raft::blocker::BlockReason;
 use quorate_raft::groups::{GroupState, Groups};
 use quorate_statemachine::catalog::names::{NameRow, by_id, id_of, label};
@@ -20,7 +20,6 @@ use quorate_statemachine::rights;
 use quorate_statemachine::shard::subject::subject;
 
 use crate::api::Api;
-use crate::api::calls::route::group_of;
 use crate::api::envelope::{self, Envelope, retry, unexpected};
 
 /// Time limit for reading names. After it, ids are shown instead.
@@ -80,7 +79,7 @@ impl Api {
             }
         }
         let new = NameRow { name, address: caller.person.clone().filter(|address| *address != caller.id) };
-        if new == NameRow::default() || self.groups.feature_level() < FeatureLevels::NAMES {
+        if new == NameRow::default() {
             return Ok(());
         }
         let known = self.read(GroupId::Catalog, |catalog| by_id(catalog, &caller.org, &caller.id)).await?;
@@ -96,9 +95,6 @@ impl Api {
     }
 
     async fn mark_auditor(&self, caller: &Caller) -> Result<(), Refusal> {
-        if self.groups.feature_level() < FeatureLevels::AUDITORS {
-            return Ok(());
-        }
         let is_auditor = rights::change(caller).is_err();
         let changed =
             self.read(GroupId::Catalog, |state| auditors::changed(state, &caller.org, &caller.id, is_auditor));
@@ -107,17 +103,6 @@ impl Api {
             self.groups.propose(GroupId::Catalog, Command::Catalog(command)).await??;
         }
         Ok(())
-    }
-
-    /// The identity ids of those who started these runs. Omits the runs of shards that do not answer soon.
-    pub async fn starters(&self, org: &str, runs: Vec<RunId>) -> BTreeMap<RunId, String> {
-        if self.groups.feature_level() < FeatureLevels::NAMES {
-            return BTreeMap::new();
-        }
-        let groups = runs.iter().copied().map(group_of).collect();
-        let query = Query::Starters { org: org.to_owned(), runs };
-        let answers = self.query_groups(groups, &query, NAMES_LIMIT).await.answers.into_iter();
-        answers.flat_map(|answer| if let QueryAnswer::Starters(found) = answer { found } else { Vec::new() }).collect()
     }
 
     /// The resource with the [`RunContext`] of a run.

@@ -1,10 +1,11 @@
 //! What operators do about deletion: erase a run, and see what retention deletes.
 
 use agentprocess::time::{Span, Timestamp};
+use quorate_proto::ask;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::retention::{ExpiredRuns, Rules};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Caller, Code, Command, FeatureLevels, GroupId, Query, QueryAnswer, Refusal, RunId};
+use quorate_proto::{Caller, Code, Command, GroupId, Refusal, RunId};
 use quorate_statemachine::catalog::executed;
 
 use crate::api::Api;
@@ -14,43 +15,18 @@ use crate::api::envelope::retry;
 use crate::api::lists::query::QUERY_LIMIT;
 
 impl Api {
-    /// Refuses while the cluster has no commands about deletion.
-    pub fn check_deletion_level(&self) -> Result<(), Refusal> {
-        let (level, needed) = (self.groups.feature_level(), FeatureLevels::AGREED_RETENTION);
-        if level >= needed {
-            return Ok(());
-        }
-        let message = format!(
-            "The cluster uses feature level {level}, and deletes nothing before level {needed}. To see when that starts: quorate \
-             cluster status"
-        );
-        Err(Refusal::new(Code::Conflict, message))
-    }
-
-    pub(crate) async fn require_deletion_level(&self) -> Result<(), Refusal> {
-        self.has_level(FeatureLevels::AGREED_RETENTION).await?;
-        self.check_deletion_level()
-    }
-
     /// Counts the runs that the rules delete at `at`, for each shard and process. Fails unless all shards answer.
     pub async fn expired_runs(&self, rules: Rules, at: Timestamp) -> Result<Vec<ExpiredRuns>, Refusal> {
-        self.require_deletion_level().await?;
-        let query = Query::ExpiredRuns { rules, at };
-        let gathered = self.query_groups(self.groups.shards().groups().collect(), &query, QUERY_LIMIT).await;
+        let query = ask::ExpiredRuns { rules, at };
+        let gathered = self.query_groups(self.groups.shards().groups().collect(), query, QUERY_LIMIT).await;
         if !gathered.unanswered.is_empty() {
             return Err(retry("a shard has no leader"));
         }
-        let mut all = Vec::new();
-        for answer in gathered.answers {
-            let QueryAnswer::ExpiredRuns(expired) = answer else { return Err(retry("unexpected answer of the shard")) };
-            all.extend(expired);
-        }
-        Ok(all)
+        Ok(gathered.answers.concat())
     }
 
     /// Refuses a run that cannot be erased. Returns the name of its process.
     pub async fn check_erasure(&self, org: &str, run: RunId) -> Result<String, Refusal> {
-        self.require_deletion_level().await?;
         let found = self.find_run(&server_reader(org), run).await?;
         let (issue, message) = if found.legal_hold {
             (

@@ -15,7 +15,7 @@ use quorate_proto::recount::{
     CallTally, EarlierUse, RecountCommand, RecountPage, RecountQuery, RecountStep, Stage, Wanted,
 };
 use quorate_proto::tools::ToolRules;
-use quorate_proto::{FeatureLevels, GroupId, Refusal};
+use quorate_proto::{GroupId, Refusal};
 use quorate_statemachine::shard::limits::recount::changed_limits;
 use tokio::time::timeout;
 
@@ -119,11 +119,6 @@ impl Recount<'_> {
         let changed = changed_limits(before, after);
         if changed.is_empty() {
             return Ok(Vec::new());
-        }
-        if !self.api.has_level(FeatureLevels::MONEY).await? {
-            let line =
-                |name| format!("limits.{name}: takes in no earlier calls, since the cluster is below feature level 6");
-            return Ok(changed.iter().map(line).collect());
         }
         let preview = self.preview(after).await?;
         let at_least = if preview.is_complete { "" } else { "at least " };

@@ -3,7 +3,7 @@
 use agentprocess::json::Object;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Write};
-use quorate_proto::{Caller, FeatureLevels, Refusal, Reply, RunId};
+use quorate_proto::{Caller, Refusal, Reply, RunId};
 use quorate_statemachine::rights;
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::refuse::run_not_found;
@@ -26,7 +26,6 @@ impl Api {
         action: Action,
     ) -> Result<Reply, Refusal> {
         rights::change(caller)?;
-        self.require_level(FeatureLevels::REPAIRS).await?;
         let subject =
             if let Action::Reassign(reassign) = &action { reassign.item.to_string() } else { run.to_string() };
         self.write_change(caller, id, run, format!("{run}:repair {} {subject}", hex(&id.request)), action).await

@@ -6,7 +6,7 @@ use agentprocess::json::Value;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::tools::CallAnswer;
-use quorate_proto::{Command, FeatureLevels, Grant, GroupId};
+use quorate_proto::{Command, Grant, GroupId};
 use quorate_raft::groups::Groups as _;
 use quorate_statemachine::catalog::limits::mark_restored;
 use quorate_statemachine::shard::keys::Key;
@@ -129,9 +129,6 @@ fn counter_rows(server: &TestServer) -> usize {
 }
 
 pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
-    if server.groups.feature_level() < FeatureLevels::LIMITS {
-        return;
-    }
     let limits =
         "limits: { once: { once_for: /invoice }, daily: { sum: /amount, at_most: 60, per: 1d, when_full: wait } }";
     let mut payouts = Payouts::new(server, limits);

@@ -1,9 +1,7 @@
 //! The figures of open work, and of several versions together.
 
-use std::sync::Arc;
-
 use agentprocess::time::Timestamp;
-use quorate_model::admin::{FigureRunsQuery, FiguresQuery, ProcessFigures};
+use quorate_model::admin::{FiguresQuery, ProcessFigures};
 use quorate_model::figures::summary::{headlines, limits};
 use quorate_model::figures::tables::parts;
 use quorate_model::figures::{VERSIONS_MAX, Versions, csv, report};
@@ -12,9 +10,8 @@ use quorate_proto::{Code, GroupId};
 use quorate_statemachine::shard::Definitions;
 use quorate_statemachine::shard::figures::{open_work, query};
 
-use super::figures::{CLAIMS, Degraded, count_all, review_and_decide, runs_of, server, start};
+use super::figures::{CLAIMS, count_all, review_and_decide, runs_of, server, start};
 use super::server::{TestServer, caller, wait};
-use crate::api::{Api, Settings};
 
 const DAY_MINUTES: u64 = 24 * 60;
 /// `approve` has moved, and `review` is gone.
@@ -151,30 +148,12 @@ fn a_cut_read_has_the_oldest_runs_and_says_so() {
     let read = |limit| open_work::read(&store, &definitions, &scope, 1, now, limit).unwrap();
     assert!(!read(3).is_cut);
     let (document, _) = agentprocess::Document::read_with_workflows(None, CLAIMS.as_bytes(), |_| Ok(())).unwrap();
-    let counts = [(1, query::counts(&store, &definitions, &scope).unwrap())].into();
-    let cut = report(&Versions::from([(1, document.process)]), &scope, counts, Some(&read(2)), Vec::new());
+    let counts = query::process_counts(&store, &definitions, &scope, 1, server.clock.now()).unwrap().versions;
+    let cut = report(&Versions::from([(1, document.process)]), &scope, counts, &read(2), Vec::new());
     assert_eq!(
         answers(&cut)[..2],
         ["Review: 3 runs, the oldest 2 for a median of 4 d", "0 runs: Among the oldest open runs. There can be more"]
     );
     assert_eq!(limits(&cut), ["Ages and overdue work cover only the oldest runs: 2 of 3 open steps."]);
     assert!(cut.complete, "asking again does not help");
-}
-
-#[test]
-fn feature_level_2_has_the_latest_version_without_ages() {
-    let server = server(1);
-    start(&server, 1);
-    server.publish(PARALLEL);
-    start(&server, 2);
-    let api = Api::new(Arc::new(Degraded(Arc::clone(&server.groups), 2)), Settings::new(""), Arc::clone(&server.clock));
-    let latest = wait(api.figures(&caller("olga"), "p", &all_versions())).unwrap();
-    assert!(latest.runs.started == 1 && latest.open_work.is_none() && limits(&latest)[0].contains("one version"));
-    let list = |figure: &str| {
-        let query = FigureRunsQuery { figure: figure.to_owned(), all_versions: true, ..FigureRunsQuery::default() };
-        wait(api.figure_runs(&caller("olga"), "p", &query))
-            .map(|(runs, _)| runs.items.len())
-            .map_err(|refusal| refusal.code)
-    };
-    assert_eq!([list("started"), list("overdue")], [Ok(1), Err(Code::Conflict)]);
 }

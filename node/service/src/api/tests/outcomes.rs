@@ -1,10 +1,10 @@
 //! One call has one effect, and its outcome is what is known.
 
 use agentprocess::json::Value;
+use quorate_proto::Code;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::Action;
 use quorate_proto::tools::{CallAnswer, Settlement};
-use quorate_proto::{Code, FeatureLevels};
 
 use super::server::{TestGroups, TestServer, at, caller, text, wait};
 use super::tool_calls::{RIGHT, Refund, assert_refused, refusal, tools};
@@ -56,9 +56,6 @@ fn escalate<G: TestGroups>(refund: &Refund<'_, G>, claim: &Value) {
 }
 
 pub(super) fn write_samples<G: TestGroups>(refund: &Refund<'_, G>, claim: &Value) {
-    if refund.server.groups.feature_level() < FeatureLevels::OUTCOMES {
-        return;
-    }
     let rule = tools(", calls: 2, required: true, key_argument: key, success: { /paid: { equals: true } }");
     refund.bind(&(rule + "second_person: true\nreceipts: { pay: { approval: ok, tool: shop/refund } }"));
     ask(refund, claim, SCRIPT, RIGHT);

@@ -6,7 +6,7 @@ use agentprocess::json::Value;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::pauses::{PauseChange, PauseScope};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Caller, FeatureLevels, GroupId, RunId};
+use quorate_proto::{Caller, GroupId, RunId};
 use quorate_raft::groups::Groups as _;
 use quorate_raft::memory::MemoryGroups;
 use quorate_statemachine::catalog::divergence::Divergence;
@@ -116,9 +116,6 @@ fn assert_paused(envelope: &Value) {
 }
 
 pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
-    if server.groups.feature_level() < FeatureLevels::WRITE_PAUSES {
-        return;
-    }
     server.publish(PLAIN);
     let run = server.start_plain("mira", "paused");
     server.pause(&process("plain"));

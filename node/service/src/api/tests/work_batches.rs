@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
 use agentprocess::time::Span;
 use futures_util::future::{join, join_all};
-use quorate_proto::{Command, FeatureLevels, GroupId, Outcome, RunId};
+use quorate_proto::{Command, GroupId, Outcome, RunId};
 use quorate_raft::groups::{Changes, GroupState, Groups, Leader, NoAnswer, Shards, Unavailable, async_trait};
 use quorate_raft::memory::MemoryGroups;
 use tokio::sync::Notify;
@@ -27,7 +27,6 @@ struct TwoNodes {
     groups: Arc<MemoryGroups>,
     other: Arc<Api>,
     is_other_silent: AtomicBool,
-    level: AtomicU32,
     reads: AtomicUsize,
     changed: Notify,
 }
@@ -36,10 +35,6 @@ struct TwoNodes {
 impl Groups for TwoNodes {
     fn shards(&self) -> Shards {
         self.groups.shards()
-    }
-
-    fn feature_level(&self) -> u32 {
-        self.level.load(SeqCst)
     }
 
     async fn propose(&self, group: GroupId, command: Command) -> Result<Outcome, Unavailable> {
@@ -82,7 +77,6 @@ fn with_batching(free: usize, test: impl AsyncFnOnce(&TestServer, &TwoNodes, &[S
         groups: server.groups.clone(),
         other: server.api.clone(),
         is_other_silent: false.into(),
-        level: FeatureLevels::WORK_BATCHES.into(),
         reads: 0.into(),
         changed: Notify::new(),
     });
@@ -233,13 +227,5 @@ fn a_silent_leader_leaves_the_steps_of_the_others() {
         let pages = join_all((0..9).map(|_| list(server, "a2"))).await;
         assert_eq!(pages.iter().map(|page| &page[0]).collect::<BTreeSet<_>>().len(), 9);
         assert!(asked.elapsed() < Duration::from_secs(2));
-    });
-}
-
-#[test]
-fn an_older_feature_level_batches_no_calls() {
-    with_batching(9, async |server, nodes, runs| {
-        nodes.level.store(FeatureLevels::WORK_BATCHES - 1, SeqCst);
-        assert_eq!(list(server, "a2").await, runs);
     });
 }

@@ -1,7 +1,6 @@
 //! The tools of the extension `quorate-actions-1` (ACTIONS, `docs/reference/profiles/actions.md`). `quorate_begin_call` proposes.
 
 use agentprocess::json::Value;
-use quorate_proto::FeatureLevels;
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::tools::CallEntry;
 use quorate_statemachine::shard::actions::comparison::with_destination;
@@ -31,8 +30,7 @@ impl Api {
         if let Some(destination) = call.arguments.str("destination") {
             check_destination(Some(destination))?;
             let hash = schema.ok_or_else(|| invalid(vec!["schema: required with destination".to_owned()]))?;
-            let is_compared = self.groups.feature_level() >= FeatureLevels::EFFECTS;
-            schema = Some(if is_compared { with_destination(&hash, destination) } else { hash });
+            schema = Some(with_destination(&hash, destination));
         }
         let entry = CallEntry::BeginAction { action: action(call).unwrap_or(0), schema };
         let mut answer = self.record_calls(call, &token, entry).await?;

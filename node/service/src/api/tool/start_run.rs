@@ -2,10 +2,11 @@
 
 use agentprocess::workflow::workflows_of;
 use futures_util::future::join_all;
+use quorate_proto::ask::{self};
 use quorate_proto::bindings::InstallRules;
 use quorate_proto::pauses::InstallPauses;
 use quorate_proto::shard::{Action, BoundStart, InstallVersion, ShardCommand};
-use quorate_proto::{Code, Command, GroupId, Query, QueryAnswer, Refusal, Reply, RunId, RunRevision, ShardedId, Usage};
+use quorate_proto::{Code, Command, GroupId, Refusal, Reply, RunId, RunRevision, ShardedId, Usage};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read::{self as catalog, VersionRow};
 use quorate_statemachine::catalog::{bindings, pauses};
@@ -119,7 +120,7 @@ impl Api {
         }
     }
 
-    /// Installs a version and its workflows in a shard. If it has workflows, its publication has checked the feature level.
+    /// Installs a version and its workflows in a shard.
     async fn install_first(&self, group: GroupId, wanted: InstallVersion) -> Result<(), Refusal> {
         let (org, process) = (&wanted.org, &wanted.process.name);
         let source = self.read(GroupId::Catalog, |state| catalog::source(state, org, process, wanted.version));
@@ -146,8 +147,8 @@ impl Api {
         let not_found = || Refusal::new(Code::NotFound, "no such process or version in this organization");
         let row = row.ok_or_else(not_found)?;
         let spread = async |group| {
-            let query = Query::RoleMap { org: org.to_owned(), process: process.to_owned(), version };
-            if let QueryAnswer::RoleMap(Some(installed)) = self.query(group, query).await?
+            let query = ask::RoleMap { org: org.to_owned(), process: process.to_owned(), version };
+            if let Some(installed) = self.query(group, query).await?
                 && installed < row.mapping
             {
                 self.propose_install(group, self.install_command(org, &row)).await?;

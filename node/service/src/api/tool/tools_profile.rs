@@ -6,7 +6,7 @@ use agentprocess::StepKind;
 use agentprocess::json::{Object, Value};
 use quorate_proto::shard::{Action, Token};
 use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, Try};
-use quorate_proto::{Code, FeatureLevels, GroupId, Refusal, RunId};
+use quorate_proto::{Code, GroupId, Refusal, RunId};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::tools::{conceal, success, view};
@@ -81,10 +81,6 @@ fn call_result(fields: &Object) -> CallResult {
 }
 
 impl Api {
-    pub(crate) fn has_tools_profile(&self) -> bool {
-        self.groups.feature_level() >= FeatureLevels::TOOL_JOURNAL
-    }
-
     pub(crate) async fn begin_call(&self, call: &Call) -> ToolResult {
         let fields = call.arguments.fields();
         let number = call.arguments.number("try").and_then(|number| u32::try_from(number).ok());

@@ -9,7 +9,7 @@ use quorate_model::inbound::{Headers, unix_time};
 use quorate_proto::bindings::InboundWebhook;
 use quorate_proto::inbound::{Encoding, HeaderPart};
 use quorate_proto::webhooks::WebhookId;
-use quorate_proto::{Caller, Code, FeatureLevels, Refusal};
+use quorate_proto::{Caller, Code, Refusal};
 
 use super::{InboundError, InboundRequest, VerifiedRequest};
 use crate::api::Api;
@@ -22,7 +22,6 @@ impl Api {
         Box::pin(async move {
             let WebhookId { org, process, name } = &request.webhook;
             let (binding, bound) = self.inbound_webhook(&request.webhook).await?;
-            self.require_level(FeatureLevels::BINDINGS).await?;
             if let Err(error) = self.check_delivery(&request, &binding) {
                 self.log_unverified(&request.webhook, bound, error.message()).await;
                 return Err(error);

@@ -16,7 +16,7 @@ use quorate_env::live::Live;
 use quorate_env::object_storage::OpenStore;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::settings::SettingsReport;
-use quorate_proto::{Command, FeatureLevels, GroupId};
+use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::Groups;
 use quorate_raft::raft::RaftGroups;
 use quorate_statemachine::catalog::read;
@@ -187,7 +187,7 @@ impl SettingsWatch {
 
     async fn compare(&self) -> Result<(), String> {
         let Some(report) = self.report() else { return Ok(()) };
-        if self.groups.feature_level() < FeatureLevels::COMPARED_SETTINGS || self.groups.is_refused() {
+        if self.groups.is_refused() {
             self.state().differences.clear();
             return Ok(());
         }

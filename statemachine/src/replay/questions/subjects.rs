@@ -1,10 +1,10 @@
 //! Keeps questions and their answers as 0.4.0 does: as text keys in the run's [`Plan`], such as `limit daily KEY` and `skip 3`.
 
 use agentprocess::StepIndex;
-use quorate_proto::FeatureLevels;
 use quorate_proto::question::{Breach, Question, StopCause};
 
 use super::notes;
+use crate::replay;
 use crate::shard::actions::plan::Plan;
 use crate::shard::questions::waivers::{self, Granted, Waiver};
 use crate::shard::run::advance::position;
@@ -12,14 +12,13 @@ use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::event::Event;
 use crate::shard::run::gates::Facts;
 use crate::shard::run::head::StepHead;
-use crate::shard::storage::read;
 use crate::store::Fatal;
 
 const SKIP: &str = "skip ";
 
 pub(crate) fn ask(change: &mut Change, step: StepIndex, question: &Question) -> Result<(), Fatal> {
     let note = if let Question::UnknownCall { call, tool } = question
-        && read::feature_level(change.store)? < FeatureLevels::OUTCOMES
+        && !replay::OUTCOMES.applies(change.store)?
     {
         notes::unknown_call_at_level_4(change.head.run, &change.process().steps[step].id, *call, tool)
     } else {
@@ -108,7 +107,7 @@ pub(crate) fn grant(change: &mut Change, waivers: &[Waiver], person: &str) -> Re
 
 /// Withdraws the open subjects before a skip. Otherwise its return would answer them with yes, also for the later actions.
 pub(crate) fn withdraw(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
-    if read::feature_level(change.store)? < FeatureLevels::QUESTIONS {
+    if !replay::QUESTIONS.applies(change.store)? {
         let mut plan = Plan::of(Facts::of(change))?;
         let subjects = open(&plan, &change.head.steps[step]);
         plan.questions.retain(|subject, _| !subjects.contains(subject));
@@ -125,7 +124,7 @@ pub(crate) fn granted(facts: Facts<'_>, plan: &Plan, step: StepIndex) -> Result<
     };
     let mut all: Vec<_> =
         plan.allowed_by.iter().filter_map(|(subject, by)| granted(subject, vec![by.clone()])).collect();
-    if !plan.questions.is_empty() && read::feature_level(facts.store())? < FeatureLevels::QUESTIONS {
+    if !plan.questions.is_empty() && !replay::QUESTIONS.applies(facts.store())? {
         let returned = state.handoff.returned.map(|place| place.revision);
         let answered = plan.questions.iter().filter(|(_, asked)| Some(**asked) < returned);
         let answered = answered.filter_map(|(subject, _)| granted(subject, Vec::new()));
