@@ -131,6 +131,7 @@ impl Server {
             has_seen_group: has_seen_group(live.clone()),
             has_members: has_members(live),
             read_process: quorate_workflow::read_process,
+            read_bindings: quorate_model::bindings::read,
             check_correction: quorate_worker::correction_mismatch,
             diagnostics: Arc::new(move || options.diagnostics.report(COMMIT)),
             retention: options.retention,

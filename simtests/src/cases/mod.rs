@@ -5,8 +5,6 @@ mod outcomes;
 mod takes;
 mod tool_calls;
 
-use quorate_proto::FeatureLevels;
-
 use crate::invariants::{self, acknowledged, digests, liveness, unsettled};
 use crate::machine::Machine;
 use crate::plan::Setup;

@@ -4,15 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_model::admin::BindingsQuery;
-use quorate_proto::FeatureLevels;
 use quorate_service::operations::Owner;
 use serde_json::{Value, json};
 
 use super::owner::{operate, publish_source};
 use super::{OPERATOR, caller};
-use crate::dice::dice;
 use crate::shared::Shared;
-use crate::world::world;
 
 /// The only secret in the settings of the organization.
 pub const SECRET_NAME: &str = "shared";

@@ -1,13 +1,11 @@
 //! An author saves and hands over drafts, with and without their bindings. Nobody publishes them.
 
-use quorate_proto::FeatureLevels;
 use quorate_proto::catalog::{CatalogCommand, DraftBindings, ImportDraft, SuggestedBindings, SuggestedFiles};
 
 use super::owner::{change_catalog, remember_source};
 use super::processes::generate;
 use super::{OPERATOR, ORG};
 use crate::dice::dice;
-use crate::world::world;
 
 const NAME: &str = "drafted";
 const BINDINGS: &str = "protected: true";

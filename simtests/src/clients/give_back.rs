@@ -3,7 +3,6 @@
 
 use futures_util::future::join;
 use quorate_model::admin::{EndClaimRequest, ReturnGroupRequest};
-use quorate_proto::FeatureLevels;
 use serde_json::{Value, json};
 
 use super::agent::result_of;

@@ -107,8 +107,6 @@ async fn escalate() -> Option<()> {
 
 /// Erases a run, pauses deletion, or resumes it with the true time.
 pub async fn manage_deletion() -> Option<()> {
-    let node = dice().any(&world().nodes())?;
-    node.api.check_deletion_level().ok()?;
     let (org, by, reason) = (ORG.to_owned(), OPERATOR.to_owned(), "asked for".to_owned());
     match dice().between(1, 10) {
         1 => operate(move |operations, operator, id| async move {

@@ -49,7 +49,7 @@ fn step(id: &str, next: &str) -> Value {
             let steps = json!({ "start": { "kind": "manual" }, "done": { "kind": "finish", "depends_on": ["start"] } });
             json!({ "agent": "Work.", "output": output, "workflow": { "name": "work", "steps": steps } })
         }
-        1..=6 => json!({ "agent": "Work.", "output": output, "due": "1m" }),
+        2..=6 => json!({ "agent": "Work.", "output": output, "due": "1m" }),
         7..=8 => json!({ "agent": "Work.", "output": output, "evidence": ["file"] }),
         9..=11 => {
             json!({ "agent": "Work.", "output": output, "check": [{ "ask": "It is done.", "pass": 0.9, "fail": 0.2 }] })

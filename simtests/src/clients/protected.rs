@@ -1,12 +1,12 @@
 //! A protected process with blind samples. People reject, reassign and ask, while two owners change its gate together.
 
+use quorate_proto::RunId;
 use quorate_proto::bindings::Principal;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::comment::{Comment, Question};
 use quorate_proto::shard::Action;
 use quorate_proto::shard::{Decide, Decision};
 use quorate_proto::{Assigned, WorkItemId};
-use quorate_proto::{FeatureLevels, RunId};
 use serde_json::{Value, json};
 use tokio::task::spawn_local;
 
@@ -19,7 +19,6 @@ use super::{OPERATOR, ORG, caller};
 use crate::dice::dice;
 use crate::rules::{self, Need, Numbers, Rules};
 use crate::shared::Shared;
-use crate::world::world;
 
 const NAME: &str = "gated";
 /// The numbers above which the payment needs the budget approval.

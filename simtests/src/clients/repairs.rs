@@ -49,7 +49,6 @@ pub async fn reassign(item: WorkItemId) -> Option<()> {
 }
 
 pub async fn repair() -> Option<()> {
-    dice().any(&world().nodes())?.api.check_repair_level().ok()?;
     let reason = "not needed".to_owned();
     let run = run_id(&recent_run()?)?;
     match dice().between(1, 8) {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_proto::{FeatureLevels, GroupId};
+use quorate_proto::GroupId;
 use quorate_raft::groups::Groups as _;
 use serde_json::{Value, json};
 use tokio::time::timeout;

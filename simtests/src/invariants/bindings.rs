@@ -2,7 +2,7 @@
 
 use quorate_proto::bindings::{InstallRules, RunRules};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Command, FeatureLevels, GroupId};
+use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::Groups as _;
 use serde_json::json;
 

@@ -10,7 +10,7 @@ use agentprocess::time::Timestamp;
 use quorate_audit::log::{Approvals, CallId, SignedFile, Trust, VerifiedFile, VerifyOptions, verify};
 use quorate_audit::reconcile::{Finding, Kind, Ledger, ReconcileOptions, Report, reconcile};
 use quorate_audit::statement::StatementOptions;
-use quorate_proto::{FeatureLevels, RunId};
+use quorate_proto::RunId;
 use serde_json::Value;
 
 use super::audit::{Download, download};
@@ -120,7 +120,7 @@ fn check_consents(bank: &Bank, whole: &Download) {
                 let is_listed = list(&report["madeByHand"]).iter().any(|found| has_run(&found));
                 require!(is_listed, "verify does not list a payment by hand: {entry:?}");
             }
-            EntryKind::Call(_) | EntryKind::ByHand | EntryKind::Completion | EntryKind::Skip => {}
+            EntryKind::ByHand | EntryKind::Completion | EntryKind::Skip => {}
         }
     }
 }

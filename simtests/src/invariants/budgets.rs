@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 
 use agentprocess::time::Timestamp;
 use quorate_model::view::instruction::in_utc;
-use quorate_proto::FeatureLevels;
 use quorate_service::operations::Inspector;
 
 use super::consents::CLOCK_SLACK_MS;

@@ -4,7 +4,6 @@
 //! director has approved a page with exactly those, the seed fails.
 
 use quorate_model::admin::CallAnswer;
-use quorate_proto::FeatureLevels;
 
 use crate::clients::payments::OWNERS;
 use crate::rare::{self, RareState};

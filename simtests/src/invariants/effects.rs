@@ -3,8 +3,6 @@
 //! The bank knows an invoice by its true number. For example, a person pays invoice 7 by hand, and after a rework the agent words it
 //! differently. If that call begins without a question, the seed fails. Between two runs, only a limit compares invoices.
 
-use quorate_proto::FeatureLevels;
-
 use crate::swarm::bank::{Bank, Entry, EntryKind};
 
 /// Before the bank books a call.

@@ -6,7 +6,7 @@ use agentprocess::time::Timestamp;
 use quorate_proto::figures::{Counter, FigureScope, StepCounter, Tally, TallyKey, add_counts};
 use quorate_proto::{GroupId, codec};
 use quorate_statemachine::shard::Definitions;
-use quorate_statemachine::shard::figures::query::counts;
+use quorate_statemachine::shard::figures::query::process_counts;
 use quorate_statemachine::shard::head::Head;
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::store::Read as _;
@@ -51,7 +51,8 @@ pub fn check(states: &States) {
                 }
             };
             let scope = FigureScope { org, process, version, since: Timestamp(i64::MIN), before: TallyKey::NOW };
-            let mut found = counts(state, &definitions, &scope).expect("readable figures");
+            let counts = process_counts(state, &definitions, &scope, version, Timestamp(0));
+            let mut found = counts.expect("readable figures").versions.remove(&version).expect("the version");
             let counts_of_days = found.days.values().flat_map(Tally::values);
             require!(
                 counts_of_days.min().is_none_or(|count| *count > 0),

@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentprocess::Document;
 use agentprocess::time::{Span, Timestamp};
+use agentprocess::{Document, Issue};
 use madsim::runtime::NodeHandle;
 use quorate_cluster::cluster::bootstrap::BootstrapSettings;
 use quorate_cluster::cluster::fitness::HealthLimits;
 use quorate_cluster::peers::{ClusterSecret, Connector};
 use quorate_env::clock::Clock;
 use quorate_env::live::Live;
+use quorate_model::bindings::{self, BindingsFile, Context};
 use quorate_service::api::Settings;
 use quorate_service::backup::BackupOptions;
 use quorate_service::evaluator::{Evaluator, Limits};
@@ -84,6 +85,7 @@ impl Machine {
             has_seen_group: Arc::new(|_, _| true),
             operated_by: Live::fixed(OperatedBy::OnlyOrganization(ORG.to_owned())),
             read_process: |folder, file| Document::read_with_workflows(folder, file, |_| Ok(())),
+            read_bindings,
             check_correction: |_, _, _| None,
             diagnostics: Arc::new(|| unreachable!("no simulated operator asks for diagnostics")),
             retention: self.retention_rules(),
@@ -174,5 +176,17 @@ impl Machine {
             upload_store: world().setup.has_upload_store.then(|| Arc::new(Outside) as _),
             archive: Some(Arc::new(Outside)),
         }
+    }
+}
+
+/// Also accepts new bound arguments. Stored ones stay in force, so the clients must still mix them with all other features.
+fn read_bindings(file: &[u8], context: &Context<'_>) -> Result<(BindingsFile, Vec<Issue>), Vec<Issue>> {
+    let is_about_bound_arguments =
+        |issue: &Issue| issue.message.contains("a new or changed approval, arguments or free");
+    match bindings::read(file, context) {
+        Err(issues) if issues.iter().all(is_about_bound_arguments) => {
+            bindings::read(file, &Context { is_offline: true, ..*context })
+        }
+        result => result,
     }
 }

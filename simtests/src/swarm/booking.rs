@@ -1,14 +1,13 @@
 //! Tells the bank what a person has done with an accepted answer.
 
 use quorate_model::admin::CallAnswer;
-use quorate_proto::FeatureLevels;
 
 use super::Swarm;
 use super::bank::{Consent, Entry, EntryKind, Waiver};
 use super::features::Feature;
-use super::limit::{NAMES, ONCE, TOTALS};
+use super::limit::ONCE;
 use super::order::Order;
-use super::page::{Action, Page, limits_in, names_limit};
+use super::page::{Action, Page, limits_in};
 use super::people::Button;
 use super::policy::{RECHECK, REVIEW};
 use crate::dice::dice;
@@ -149,7 +148,7 @@ impl Swarm {
         let orders = page.orders();
         let mut warns = ["passed_over_action", "announcement", "restored_step"].iter().any(|kind| page.asks(kind));
         let present = limits_in(page.note(), &self.bank.policy).into_iter();
-        let mut passed: Vec<_> = present.filter(|it| it.may_be_passed_by(page.reader)).map(|it| it.name).collect();
+        let passed: Vec<_> = present.filter(|it| it.may_be_passed_by(page.reader)).map(|it| it.name).collect();
         for limit in passed {
             warns |= limit == ONCE;
             let waiver = Waiver { order: orders[0].clone(), limit, by: page.reader, promised_for: None };

@@ -210,6 +210,7 @@ impl Node {
             profiles,
             tools: tools().iter().map(|tool| tool.name).collect(),
             read_process: options.read_process,
+            read_bindings: options.read_bindings,
             check_correction: options.check_correction,
             diagnostics: options.diagnostics,
             status: status::cluster(

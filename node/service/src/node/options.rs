@@ -21,7 +21,7 @@ use crate::backup::BackupOptions;
 use crate::evaluator::Evaluator;
 use crate::jobs::retention::Rules;
 use crate::jobs::settings::ComparedSettings;
-use crate::operations::{CheckCorrection, Diagnose, HasSeenGroup, OperatedBy, ReadProcess};
+use crate::operations::{CheckCorrection, Diagnose, HasSeenGroup, OperatedBy, ReadBindings, ReadProcess};
 use crate::organization::Organization;
 
 pub struct NodeOptions {
@@ -41,6 +41,7 @@ pub struct NodeOptions {
     pub has_seen_group: HasSeenGroup,
     pub operated_by: Live<OperatedBy>,
     pub read_process: ReadProcess,
+    pub read_bindings: ReadBindings,
     pub check_correction: CheckCorrection,
     pub diagnostics: Diagnose,
     pub retention: Rules,

@@ -261,7 +261,7 @@ impl Operations {
                 "The bindings of {name} do not fit this version. Publish both together: on the Bindings page, or apply a folder with a bindings.yaml."
             ),
         };
-        let read_file = if target.is_in_draft { file::read_for_draft } else { file::read };
+        let read_file = if target.is_in_draft { file::read_for_draft } else { self.read_bindings };
         match read_file(sent.unwrap_or(kept.as_bytes()), &context) {
             Ok((file, warnings)) => Ok((file, texts(warnings))),
             Err(issues) => Err(OperationError::invalid(message, texts(issues))),

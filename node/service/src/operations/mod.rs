@@ -64,6 +64,7 @@ use agentprocess::workflow::Workflows;
 use agentprocess::{Document, Issue, json};
 use quorate_env::live::Live;
 use quorate_model::admin::NodeDiagnostics;
+use quorate_model::bindings::{BindingsFile, Context};
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId};
 use quorate_proto::{Caller, Command, GroupId, Refusal, Reply};
 use quorate_raft::groups::{GroupState, Unavailable};
@@ -98,6 +99,9 @@ pub type Diagnose = Arc<dyn Fn() -> NodeDiagnostics + Send + Sync>;
 /// simulation do not depend on a CEL parser.
 pub type ReadProcess = fn(Option<&str>, &[u8]) -> Result<(Document, Workflows), Vec<Issue>>;
 
+/// Reads a bindings file. It is a parameter so that the simulation can store rules that only earlier releases accept.
+pub type ReadBindings = fn(&[u8], &Context<'_>) -> Result<(BindingsFile, Vec<Issue>), Vec<Issue>>;
+
 /// Says why a tool must not get corrected arguments. It takes the tool's input schema, and the old and the new arguments.
 /// A server has the validator with which workers judge proposals.
 pub type CheckCorrection = fn(&json::Object, &json::Value, &json::Value) -> Option<String>;
@@ -115,6 +119,7 @@ pub struct Operations {
     /// The tools that `describe` lists.
     pub tools: Vec<&'static str>,
     pub read_process: ReadProcess,
+    pub read_bindings: ReadBindings,
     pub check_correction: CheckCorrection,
     pub status: Cluster,
     pub plan: Plan,

@@ -1,7 +1,7 @@
 //! One fixed payment, which the faults make before a restore or a recovery loses it.
 
+use quorate_proto::RunId;
 use quorate_proto::shard::Action;
-use quorate_proto::{FeatureLevels, RunId};
 use serde_json::json;
 
 use super::actions::SCHEMAS;

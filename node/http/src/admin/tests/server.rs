@@ -72,6 +72,7 @@ pub(crate) fn operations(api: &Arc<Api>) -> Operations {
         profiles: Vec::new(),
         tools: Vec::new(),
         read_process: quorate_workflow::read_process,
+        read_bindings: quorate_model::bindings::read,
         check_correction: |_, _, _| None,
         status: Arc::new(move || Box::pin(std::future::ready(status.clone()))),
         plan: Arc::new(|| Box::pin(std::future::ready(Err(Unavailable("no catalog".to_owned()))))),
