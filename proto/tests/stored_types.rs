@@ -30,13 +30,12 @@ const SOURCES: [&str; 13] = [
     "node/raft/src/raft",
     "node/web/src/sign_in.rs",
 ];
-/// Their fields have names. All releases ignore unknown fields and accept missing optional ones. The first is stored as JSON, the next two
-/// are answers of an issuer, the fourth is part of a view, and the others are stored in a `Named`.
-const JSON_TYPES: [&str; 29] = [
+/// Their fields have names. All releases ignore unknown fields and accept missing optional ones. The first two are stored as JSON, the next
+/// is an answer of an issuer, the fourth is part of a view, and the others are stored in a `Named`.
+const JSON_TYPES: [&str; 28] = [
     "NodeProgress(",
     "GroupProgress(",
     "Answer(",
-    "Endpoints(",
     "Offer(",
     "AddedToAction(",
     "Breach ",
@@ -66,8 +65,8 @@ const JSON_TYPES: [&str; 29] = [
 /// With these attributes, postcard writes the same bytes faster.
 const NEUTRAL_ATTRIBUTES: [&str; 2] = [r#"#[serde(with="serde_bytes")]"#, r#"#[serde(with="codec::byte_rows")]"#];
 /// Other types now write the bytes of these. A test below compares them. `ActionRule`, `Limit`, `Show` and `CallRow` have only gained fields that
-/// serde skips, and `Tier` groups two fields of the first. `Settle` has another name, and `OpenRun` only reads a view. `Link` is JSON, which
-/// has no positions, and its new field has a default.
+/// serde skips, and `Tier` groups two fields of the first. `Settle` has another name. `Link` and `OwnerFile` are JSON, which has no
+/// positions: the new field of the first has a default, and the lost field of the second was optional.
 const REPLACED: [&str; 13] = [
     r#"Link 02 Takeover(cluster: String, replaced: Vec<String>)#[serde(rename_all="camelCase")]"#,
     r#"Link 03 Unreadable()#[serde(rename_all="camelCase")]"#,
@@ -77,8 +76,7 @@ const REPLACED: [&str; 13] = [
     "Limit(sum: Option<String>, from_text: bool, currency: Option<String>, at_most: BTreeMap<String,Amount>, \
     per: Option<Span>, for_each: Vec<String>, unless_approved: bool, waits: bool)",
     "Show(title: Option<String>, currency: Option<String>, minor_units: bool)",
-    "OpenRun(item_rules: BTreeMap<String,quorate_model::admin::ItemRules>, stop_request: Option<StopRequest>, \
-    held_events: Vec<HeldEvent>, more_held_events: bool)#[serde(default,rename_all=\"camelCase\")]",
+    "OwnerFile(cluster: String, replaced: Vec<String>, challenger: Option<String>)",
     "CallRow(tool: String, identity: String, effect: u32, by: String, begun: u64, ended: Option<(CallOutcome,u64)>, \
     freed: Option<u64>, round: Round, is_of_claim: bool, is_repeatable: bool, is_secret: bool)",
     "InboundWebhook(secret: String, signature: Signature, action: InboundAction, fields: BTreeMap<String,String>, \
@@ -108,6 +106,8 @@ const CHANGED_MESSAGES: [&str; 12] = [
     "QueryAnswer 18 Figures(",
     "QueryResponse(answers: Vec<QueryAnswer>",
 ];
+/// JSON that is only read: the answers of an issuer, and a view.
+const ONLY_READ: [&str; 3] = ["Endpoints(", "Tokens(", "OpenRun("];
 /// Marks the released messages that held a type of openraft. Our own types now write their bytes, which
 /// `raft_messages_of_each_feature_level_keep_their_form` compares with the samples of each release.
 const OF_OPENRAFT: &str = "<TypeConfig>";
@@ -220,10 +220,13 @@ fn only_a_json_type_gets_new_fields_and_only_optional_ones() {
 
 #[test]
 fn stored_types_only_get_new_variants() {
-    let current: BTreeSet<_> = SOURCES.iter().flat_map(|path| describe_all(&in_repository(path))).collect();
+    let is_stored = |line: &String| !ONLY_READ.iter().any(|start| line.starts_with(start));
+    let current = SOURCES.iter().flat_map(|path| describe_all(&in_repository(path)));
+    let current: BTreeSet<_> = current.filter(is_stored).collect();
     let releases = in_repository("tests/released");
     let lists = entries(&releases).map(|release| release.join("types/types.txt")).filter(|list| list.exists());
     let mut known: BTreeSet<_> = lists.chain([in_repository(UNRELEASED)]).flat_map(|list| lines(&list)).collect();
+    known.retain(is_stored);
     known.retain(|old| !old.contains(OF_OPENRAFT) && !CHANGED_MESSAGES.iter().any(|start| old.starts_with(start)));
     known.retain(|old| !REPLACED.contains(&old.as_str()) && !current.iter().any(|new| extends(new, old)));
     let (changed, new) = (only_in(&known, &current), only_in(&current, &known));

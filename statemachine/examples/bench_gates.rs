@@ -11,7 +11,7 @@ use quorate_proto::controls::{Gates, NEEDS_MAX, Need};
 use quorate_proto::shard::ShardCommand;
 use quorate_statemachine::gates::cost::{self, ROUTES_MAX, STEPS_MAX};
 use quorate_statemachine::gates::{prove, unchecked_routes};
-use quorate_statemachine::shard::raise_feature_level;
+use quorate_statemachine::replay::raise_shard;
 use quorate_testing::shard::process::{self, approve, choice, finish, object, role};
 use quorate_testing::shard::{World, agent, approved, person, routed};
 
@@ -70,7 +70,7 @@ fn measure<T>(times: &mut Vec<Duration>, work: impl FnOnce() -> T) -> T {
 fn play(process: &Process, gates: &Gates, approves: bool) -> Vec<Duration> {
     let mut w = World::new(std::slice::from_ref(process));
     w.context.run_data_bytes_max = 1 << 20;
-    raise_feature_level(&mut w.store, FeatureLevels::SERVED.newest).unwrap();
+    raise_shard(&mut w.store, FeatureLevels::SERVED.newest).unwrap();
     let mut rules = RunRules::default();
     rules.controls.gates.clone_from(gates);
     let install = InstallRules { org: "o".to_owned(), process: "p".to_owned(), number: 1, rules };

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::Start;
 use crate::client::Client;
-use crate::sample::{list, text};
+use crate::sample::text;
 use crate::work::{attempt, decide, submit, write};
 
 const APPROVED_AMOUNT: u32 = 48;
@@ -20,15 +20,12 @@ pub async fn none_is_made_twice(client: &Client, payments: &Value, start: Start)
 
     let done = claim_after_call(client, &payments["done"], "done").await;
     let refusal = assert_refused(client, &done, APPROVED_AMOUNT).await;
-    // At feature level 4, a return drops the recorded result, and a freed failure gets a new key.
-    let server = client.ok("agent", "describe", json!({})).await;
-    let is_at_level_5 = list(&server["profiles"]).contains(&json!("quorate-outcomes-1"));
-    assert_eq!(refusal.contains("P-1001"), is_at_level_5 || start != Start::Restored, "{refusal}");
+    assert!(refusal.contains("P-1001"), "{refusal}");
     submit(client, &json!("pay"), &done["token"]).await;
 
-    assert_eq!(free_and_pay(client, &payments["failed"], "failed").await == payments["failed"]["key"], is_at_level_5);
+    assert_eq!(free_and_pay(client, &payments["failed"], "failed").await, payments["failed"]["key"]);
     let freed = claim_after_call(client, &payments["freed"], "failed").await;
-    assert_eq!(pay_once(client, &freed).await == payments["freed"]["key"], is_at_level_5);
+    assert_eq!(pay_once(client, &freed).await, payments["freed"]["key"]);
 
     if start == Start::Restored {
         // This only answers the escalation of the call. The step then waits like all others of restored runs.

@@ -1,6 +1,6 @@
-//! Since feature level 6, a cluster remembers the store of its backup, and a restore reads the announcements of calls in it.
+//! Since 0.5.0, a cluster remembers the store of its backup. A restore reads the announcements of calls in it.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::client::Client;
 use crate::sample::{Sample, list, paths_in, text};
@@ -30,13 +30,31 @@ pub async fn waive_earlier_store(sample: &Sample, operator: &Client) {
     operator.send(&json!({ "method": "POST", "path": "/backup/waive", "body": waiver.to_string() })).await;
 }
 
+/// Ends maintenance mode. Only 0.3.0 and 0.4.0 leave an owner without a mark, and the operator must say that their cluster is stopped.
+pub async fn take_over(sample: &Sample, operator: &Client) {
+    let owner = std::fs::read(sample.path("backup/.quorate-owner")).ok().filter(|_| !remembers_its_store(sample));
+    let (path, body) = if let Some(owner) = owner {
+        assert_eq!(operator.status("ops", "POST", "/retention/resume", "").await, 409);
+        let owner: Value = serde_json::from_slice(&owner).unwrap();
+        ("/restore/release", json!({ "replaces": owner["cluster"] }).to_string())
+    } else {
+        ("/retention/resume", String::new())
+    };
+    operator.send(&json!({ "method": "POST", "path": path, "body": body })).await;
+}
+
 /// A restore would replace the recorded question of each stopped call, as [`a_restore_finds_the_announcements`] shows.
 pub fn remove_announcements(sample: &Sample) {
-    if remembers_its_store(sample) {
+    if sample.recording.get("actions").is_some() {
         for folder in paths_in(&sample.path("backup/calls")).iter().filter(|path| path.is_dir()) {
             std::fs::remove_dir_all(folder).unwrap();
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn release_5427eaf() {
+    a_restore_finds_the_announcements(&mut Sample::unpack("5427eaf", "one-node")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -71,9 +71,9 @@ pub fn migrate(store: &mut dyn Store, group: GroupId, definitions: &Definitions)
     Ok(more_runs || more_calls)
 }
 
-/// What a restore or a recovery cannot do for data that were stored at this level.
+/// What a restore or a recovery cannot do for data that were stored at this level. A state without entries has level 0.
 pub fn restore_warning(level: u32) -> Option<&'static str> {
-    (level < TOOL_RULES_LEVEL).then_some(
+    (1..TOOL_RULES_LEVEL).contains(&level).then_some(
         "These data are from a release up to 0.2.0, and do not say which steps write to other systems. SO NO STEP WAITS: keep \
          your agents stopped until you have checked the open runs.",
     )

@@ -17,7 +17,7 @@ use crate::client::mcp::{Mcp, read};
 pub(crate) async fn show(mcp: &Mcp, run: &str) -> anyhow::Result<()> {
     let view: RunView = read(&get_run(mcp, run).await?)?;
     let json = stored(mcp, &view.run.id).await?;
-    let json = json.context("the server shows actions only to people, and only from feature level 5 on")?;
+    let json = json.context("the server shows actions only to people")?;
     let context = if mcp.json { RunContext::default() } else { context(mcp, &view.run.id).await };
     let actions = view::actions::read(&json)?;
     let names = names(mcp, &actions).await;

@@ -56,6 +56,7 @@ impl RaftGroups {
         if self.is_replica_below(id, level)? {
             // A refused command raises the group, too.
             self.propose(id, any_command).await?.ok();
+            tracing::info!(group = %name(id), level, "raised a group to a feature level");
             // The local replica may still apply old entries, but each read waits for this one.
             self.group(id)?.known_level.fetch_max(self.floor(), Ordering::Relaxed);
         }

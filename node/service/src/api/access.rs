@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::{Caller, CallerKind, Code, FileId, Grant, GroupId, Refusal, RunId};
 use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::rights::{Allowed, Right, read_all, read_run};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::{Capacity, ReachedLimit, Refusal, Usage, UsageLimit};
 use tokio::time::Instant;
 

@@ -39,7 +39,7 @@ impl Operations {
         name: &str,
         is_paused: bool,
     ) -> Result<ScheduleStatus, OperationError> {
-        let id = self.owned_schedule(caller, process, name).await?;
+        let id = owned_schedule(caller, process, name)?;
         let command = ScheduleCommand::SetPaused { by: caller.id.clone(), is_paused };
         self.change_catalog(caller, change, CatalogCommand::Schedule { id: Box::new(id.clone()), command }).await?;
         let catalog = self.catalog().await?;
@@ -57,7 +57,7 @@ impl Operations {
         name: &str,
         at: Option<&str>,
     ) -> Result<ScheduledRun, OperationError> {
-        let id = self.owned_schedule(caller, process, name).await?;
+        let id = owned_schedule(caller, process, name)?;
         let catalog = self.catalog().await?;
         let schedule = bound_schedule(&catalog, &id)?;
         let times = check(&schedule.cron, &schedule.zone).ok();
@@ -103,11 +103,6 @@ impl Operations {
         Ok(ScheduledRun { run: run.to_string() })
     }
 
-    async fn owned_schedule(&self, caller: &Owner, process: &str, name: &str) -> Result<ScheduleId, OperationError> {
-        caller.check(process)?;
-        Ok(ScheduleId { org: caller.org.clone(), process: process.to_owned(), name: name.to_owned() })
-    }
-
     fn schedule_status(&self, catalog: &GroupState, row: ScheduleRow) -> Result<ScheduleStatus, OperationError> {
         let now = self.api.clock().now();
         // Another release may know a zone that this one lacks.
@@ -131,6 +126,11 @@ impl Operations {
             history,
         })
     }
+}
+
+fn owned_schedule(caller: &Owner, process: &str, name: &str) -> Result<ScheduleId, OperationError> {
+    caller.check(process)?;
+    Ok(ScheduleId { org: caller.org.clone(), process: process.to_owned(), name: name.to_owned() })
 }
 
 fn history_item(

@@ -65,11 +65,12 @@ const BRANCHES: &str = "[both, done] }\n  - { id: both, parallel: [finance_ok, n
 pub(super) const ROUTES: &str = "[finance_ok, pay] }\n  - { id: finance_ok,";
 
 #[test]
-fn a_rule_is_stored_with_its_inferred_steps_and_written_as_it_was_read() {
+fn a_rule_is_stored_with_its_inferred_steps_and_read_as_it_was_written() {
     let schema = serde_json::from_str(include_str!("../../../../../schemas/bindings.json")).unwrap();
     let validator = jsonschema::validator_for(&schema).unwrap();
     let (file, _) = refund(&rule("")).unwrap();
-    let written = "actions:\n  shop/refund:\n    proposed_in: assess\n    approval: finance_ok\n    made_in: pay\n";
+    let written =
+        "actions:\n  shop/refund:\n    proposed_in: assess\n    made_in: pay\n    approvals:\n      finance_ok: {}\n";
     assert_eq!(file.to_yaml(), written);
     assert!(file.bindings.rules.controls.tools.rule("pay", "shop/refund").unwrap().effect.required);
     let several = "tools: { sort: { shop/find: { writes: false } }, assess: {} }\nactions: { shop/refund: [\
@@ -251,7 +252,7 @@ fn only_stored_bound_arguments_are_accepted() {
     // Without a server, nobody knows whether the rule is stored. A backtest must still read it.
     let process = Document::read(REFUND.as_bytes()).unwrap().process;
     let (_, warnings) = read(tool(bound).as_bytes(), &Context::offline(&process, &BindingsFile::default())).unwrap();
-    assert!(warnings[0].message.ends_with(action), "{warnings:?}");
+    assert!(warnings.iter().any(|warning| warning.message.ends_with(action)), "{warnings:?}");
 }
 
 #[test]

@@ -184,6 +184,10 @@ fn applied_requests(engines: &[Arc<dyn Engine>], shard: GroupId) -> BTreeSet<Vec
 
 async fn assert_equal_states(nodes: &[Arc<RaftGroups>]) {
     tokio::time::sleep(Duration::from_secs(10)).await;
+    for node in nodes {
+        node.raise_groups().await.unwrap();
+    }
+    tokio::time::sleep(Duration::from_secs(1)).await;
     for group in SHARDS.into_iter().chain([GroupId::Catalog]) {
         let leader = nodes.iter().find(|node| node.leads(group)).unwrap();
         for node in nodes {
@@ -257,6 +261,7 @@ async fn a_node_is_not_ready_before_it_has_the_rows_of_the_leader() {
 #[tokio::test]
 async fn deleting_migrated_runs_frees_their_request_ids_in_other_shards() {
     let node = RaftGroups::start(Options { shards: None, ..options(migrated(one_node())) }).await.unwrap();
+    node.raise_groups().await.unwrap();
     let propose = async |group, command| node.propose(group, Command::Shard(command)).await.unwrap().unwrap();
     let mut released = 0;
     for shard in SHARDS {

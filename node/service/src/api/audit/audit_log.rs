@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_audit::record::{Chain, LineKind, SignatureLine};
 use quorate_env::object_storage::LineStream;
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::{AuditKey, GroupId, Refusal, codec};
 use quorate_statemachine::catalog::read::{self as catalog, AuditRow};
 

@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::future::try_join_all;
 use quorate_model::sentence::subject_name;
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::views::AuditEntry;
 use quorate_proto::{AuditKey, GroupId, Refusal, RunId, codec};
 use quorate_raft::groups::GroupState;

@@ -7,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use quorate_audit::record::{AuditKey, Chain, DataLine, FileLine, LineKind, RunLine, SignatureLine, VersionLine};
 use quorate_env::object_storage::LineStream;
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::{Code, FileId, GroupId, JournalPart, Refusal, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read as catalog;

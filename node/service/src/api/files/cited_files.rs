@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::EvidenceKind;
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::shard::{Evidence, FileCheck, Submission};
 use quorate_proto::{FileId, GroupId, Refusal};
 use quorate_raft::groups::GroupState;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use quorate_env::fair_semaphore::FairPermits;
 use quorate_env::object_storage::STORED_PART_BYTES;
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::shard::FileCheck;
 use quorate_proto::{FileId, FilePart, GroupId, Refusal};
 

@@ -2,7 +2,7 @@
 //!
 //! Such a file has no chunks in its shard. Everything else about it is there.
 
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::shard::FileCheck;
 use quorate_proto::{FileId, GroupId, Refusal};
 

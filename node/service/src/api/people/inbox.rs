@@ -1,6 +1,6 @@
 //! The inbox of a person, for the pages: their most urgent work items in all shards.
 
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::{Inbox, InboxItem, InboxQuery, Refusal};
 
 use crate::api::Api;

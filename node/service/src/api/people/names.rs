@@ -1,6 +1,6 @@
 //! Shows people by name and address. Runs and the audit log keep their identity ids.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use agentprocess::Process;

@@ -12,7 +12,7 @@ use quorate_statemachine::shard::refuse::run_not_found;
 
 use crate::api::Api;
 use crate::api::calls::route::group_of;
-use crate::api::envelope::{self, Envelope, retry, unexpected};
+use crate::api::envelope::{self, Envelope, unexpected};
 
 /// Maximum size of an answer. All actions of a run fit into it, but large bound values may not.
 const BYTES_MAX: u64 = 8 << 20;

@@ -1,7 +1,7 @@
 //! Finds the open run with a business key, and sends events to it (RUN-KEY, `docs/contributors/adr/request-ids.md`).
 
 use agentprocess::json::{Object, Value};
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::shard::{Action, Write};
 use quorate_proto::{Caller, GroupId, KeyHolder, Refusal, Reply, RunId};
 use quorate_statemachine::shard::run_keys::{key_id, key_text, no_open_run};

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::counters::{CounterAnswer, CounterCommand, CounterQuery};
 use quorate_proto::limits::{
     Clearance, CounterId, CounterPlace, Fate, Hold, LimitUse, Needs, Obstacle, Reserve, UseId, limit_name,

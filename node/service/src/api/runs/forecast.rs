@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use agentprocess::json::{self, Object, Value};
 use quorate_proto::actions::ActionsOf;
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::codec::Named;
 use quorate_proto::counters::{CounterAnswer, CounterQuery};
 use quorate_proto::forecast::{LimitFinding, Probe};

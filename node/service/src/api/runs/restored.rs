@@ -9,7 +9,7 @@ use quorate_proto::{Caller, Refusal, RestoredFilter, RunId, WorkKey, WorkListIte
 use super::search::read_position;
 use crate::api::Api;
 use crate::api::calls::route::group_of;
-use crate::api::envelope::{retry, unexpected};
+use crate::api::envelope::unexpected;
 use crate::api::lists::list::Position;
 use crate::api::lists::page::page_of;
 

@@ -51,7 +51,8 @@ pub(super) async fn call(server: &TestServer, who: &str, tool: &str, arguments: 
 }
 
 pub(super) async fn list(server: &TestServer, who: &str) -> Vec<String> {
-    runs_of(at(&call(server, who, "get_work", "{}").await, "data").unwrap())
+    let answer = call(server, who, "get_work", "{}").await;
+    runs_of(at(&answer, "data").unwrap_or_else(|| panic!("{answer}")))
 }
 
 /// `a1` gets the first step, and `a2` loses it.

@@ -10,7 +10,6 @@ use quorate_statemachine::shard::give_backs::{COUNT_MAX, GiveBacks};
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::verify::verify;
 use quorate_testing::results::{ours, read, validator};
-use quorate_testing::samples;
 use tokio::time::timeout;
 
 use super::fleets::{claim, runs_of, with_runs};
@@ -194,31 +193,6 @@ fn those_who_wait_for_work_are_woken_by_a_give_back_and_by_the_end_of_a_pause() 
     while is_woken(300) {}
     server.advance(1);
     assert!(is_woken(30_000), "without any call");
-}
-
-/// Nodes of the third release must understand all entries and messages.
-#[test]
-fn feature_level_2_has_no_extension_and_no_pauses() {
-    let runtime = tokio::runtime::Runtime::new().unwrap();
-    let _entered = runtime.enter();
-    let (_, server) = start(&samples::read(2, "store"), 2);
-    assert!(!server.ok("a1", "describe", "{}").to_string().contains("quorate-claims-1"));
-    server.publish(&simple("p"));
-    let [crashing, other] = ["crashing", "other"].map(|id| {
-        let arguments = format!(r#"{{"process":"p","inputs":{{}},"requestId":"{id}"}}"#);
-        text(&server.ok("mira", "start_run", &arguments), "run.id")
-    });
-    for n in 0..3 {
-        let token = text(&server.ok("a1", "claim", &claim(&crashing, &format!("crash{n}"))), "token");
-        let arguments = format!(r#"{{"token":"{token}","requestId":"g"}}"#);
-        let refused = wait(server.api.call(&caller("a1"), "quorate_give_back", arguments)).unwrap();
-        assert!(refused.text.contains("not available until describe lists"), "{}", refused.text);
-        server.advance(10);
-    }
-    let list = || runs_of(&server.ok("a1", "get_work", r#"{"process":"p"}"#));
-    assert_eq!(list(), [other.as_str()]);
-    server.ok("a1", "claim", &claim(&other, "taken"));
-    assert_eq!(list(), [crashing], "it is only deferred");
 }
 
 #[test]

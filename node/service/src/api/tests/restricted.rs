@@ -6,16 +6,13 @@ use futures_util::FutureExt as _;
 use quorate_model::admin::{FiguresQuery, RunQuery};
 use quorate_proto::bindings::{Bindings, Principal};
 use quorate_proto::catalog::{CatalogCommand, SetBindings};
-use quorate_proto::shard::{Action, Write};
-use quorate_proto::{Code, Grant, RunId};
+use quorate_proto::{Code, RunId};
 use quorate_statemachine::rights::{Allowed, Denied};
 use quorate_statemachine::shard::topics::Topic;
 
 use super::fleets::with_paused_time;
 use super::retention::{start_and_submit, upload};
 use super::server::{SUPPLIER, TestGroups, TestServer, caller, page, simple, text, wait};
-use crate::api::Settings;
-use crate::api::envelope::ToolError;
 
 const NAME: &str = "supplier-onboarding";
 
@@ -101,31 +98,4 @@ fn a_wave_reaches_the_agent_of_a_restricted_step() {
         tokio::time::timeout(Duration::from_secs(1), server.widen_waves()).await.unwrap_err();
         assert!(named.changed().now_or_never().is_some());
     });
-}
-
-/// A shard would answer `forbidden`, and a replica of the older release would accept the same entry.
-#[test]
-fn no_write_that_a_grant_refuses_is_proposed_below_the_level_of_bindings() {
-    let runtime = tokio::runtime::Runtime::new().unwrap();
-    let _entered = runtime.enter();
-    let (_, server) = super::stored_formats::start(&quorate_testing::samples::read(2, "store"), 2);
-    server.publish(&simple("p"));
-    let run = text(&server.ok("mira", "start_run", r#"{"process":"p","inputs":{},"requestId":"granted"}"#), "run.id");
-    let run: RunId = run.parse().unwrap();
-    for grant in [Grant::Auditor, Grant::Backup, Grant::Step { process: "p", step: "other" }] {
-        let mut write = Write {
-            caller: caller("a1"),
-            request: "limited".to_owned(),
-            fingerprint: [1; 32],
-            context: Settings::new("").write_context(),
-            evaluation: None,
-            action: Action::Claim { run, step: "a".to_owned(), key: 1 },
-        };
-        write.caller.grant(grant);
-        let result = wait(server.api.coordinate(write, run.0.shard));
-        assert!(
-            matches!(result, Err(ToolError::Refused(refusal)) if refusal.message.contains("needs level 3")),
-            "{grant:?}"
-        );
-    }
 }

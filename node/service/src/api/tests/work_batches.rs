@@ -51,6 +51,10 @@ impl Groups for TwoNodes {
         self.groups.state(group).await
     }
 
+    fn local_state(&self, group: GroupId) -> Result<GroupState, Unavailable> {
+        self.groups.local_state(group)
+    }
+
     async fn changes(&self, _: GroupId, after: Option<u64>) -> Changes {
         if after.is_some() {
             self.changed.notified().await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::shard::Action;
 use quorate_proto::{GroupId, Pauses, Refusal, RunId};
 use quorate_raft::groups::GroupState;

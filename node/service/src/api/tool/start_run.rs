@@ -2,7 +2,7 @@
 
 use agentprocess::workflow::workflows_of;
 use futures_util::future::join_all;
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::bindings::InstallRules;
 use quorate_proto::pauses::InstallPauses;
 use quorate_proto::shard::{Action, BoundStart, InstallVersion, ShardCommand};

@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::homes::{HomesCommand, MovedId};
 use quorate_proto::shard::{Action, ShardCommand};
 use quorate_proto::{

@@ -5,7 +5,7 @@ use std::time::Duration;
 use agentprocess::json::{self, Object, Value};
 use futures_util::future::BoxFuture;
 use quorate_model::inbound::{self, Content, Delivery, Inputs, Intent, Request};
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::bindings::InboundAction;
 use quorate_proto::inbound::InboundMode;
 use quorate_proto::released_texts::SAME_CALL;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_model::admin::{InboundStatus, OutboundStatus, ReceivedDelivery, WaitingMessage, WebhookStatus};
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::webhooks::{DeliveryCounts, DeliveryResult, ShardWebhooks, WebhookCommand, WebhookId};
 use quorate_proto::{Code, Command, GroupId, Refusal};

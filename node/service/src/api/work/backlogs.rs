@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::take::{OldestStep, StepFilter};
 use quorate_proto::{Caller, CallerKind, Grant, Query, WorkKey, codec};
 use sha2::{Digest as _, Sha256};

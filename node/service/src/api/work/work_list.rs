@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use quorate_env::backoff::Backoff;
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::{Caller, GroupId, Page, PageSize, Refusal, WorkKey, WorkListItem};
 use quorate_views::work_item::ReadyItem;
 use serde::{Deserialize, Serialize};

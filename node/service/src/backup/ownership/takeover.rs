@@ -261,7 +261,7 @@ impl<'a> StoreTakeover<'a> {
         self.chain.first.as_ref().filter(|first| replaced.contains(&first.cluster))
     }
 
-    /// Releases up to 0.3.0 read no links. They leave no mark either.
+    /// Releases up to 0.3.0 read no links. A store without a mark can be theirs, since only 0.5.0 and later ones leave a mark.
     fn may_ignore_challenge(&self) -> bool {
         self.role != StoreRole::Files && self.chain.mark.is_none() && !self.is_waived
     }

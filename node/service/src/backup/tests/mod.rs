@@ -224,7 +224,7 @@ async fn a_gap_in_the_log_needs_a_new_base() {
     // Nothing says any more that nothing else was written before this time.
     let (restored, report) = node.restore(Some(before)).await;
     let mut empty = quorate_statemachine::store::MemoryStore::default();
-    quorate_statemachine::replay::raise_shard(&mut empty, quorate_proto::FeatureLevels::SERVED.newest).unwrap();
+    quorate_statemachine::replay::raise_shard(&mut empty, quorate_proto::FeatureLevels::SERVED.oldest).unwrap();
     assert_eq!(restored, quorate_statemachine::digest(&empty).unwrap());
     assert!(report.gaps[0].contains("shard-0/log: the entries after"), "{:?}", report.gaps);
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::time::Timestamp;
 use quorate_proto::FileId;
-use quorate_proto::ask::{self};
+use quorate_proto::ask;
 use quorate_proto::shard::ShardCommand;
 use quorate_statemachine::shard::file_retention as rows;
 use quorate_statemachine::shard::retention::before;

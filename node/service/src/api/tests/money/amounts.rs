@@ -100,5 +100,5 @@ fn a_currency_has_no_case_and_other_text_has_none_if_the_rule_says_so() {
     company.bindings = bindings("approval: ok, approval_if: { /currency: { not_equals: EUR } }");
     let run = company.at("pay", &money(1, "eur"));
     assert_eq!(run.attempt("done"), BEGINS);
-    Record::of(&run).replaced("call_begun", r#""level":6"#, r#""level":5"#).assert_fault("has not shown and approved");
+    Record::of(&run).replaced("call_begun", r#""level":6"#, r#""other":6"#).assert_fault("has not shown and approved");
 }
