@@ -120,6 +120,10 @@ fn add_routes(path: &Path, routes: &mut BTreeSet<String>) {
     }
     let source = std::fs::read_to_string(path).unwrap();
     for call in source.split("mod tests {").next().unwrap().split(".route(").skip(1) {
+        // An `AdminRouter` puts its routes into the document.
+        if source.contains("AdminRouter") && !call.trim_start().starts_with('"') {
+            continue;
+        }
         let (mut address, handlers) = call.split("\n}").next().unwrap().trim().split_once(',').unwrap();
         if !address.starts_with('"') {
             let constant = source.split_once(&format!("const {address}: &str = "));
