@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Span;
-use quorate_views::Raw;
 use quorate_views::tool_rule::ToolRuleView;
+use quorate_views::{Raw, View as _};
 use serde::{Deserialize, Serialize};
 
 use crate::checks::{Check, Checks};
@@ -194,23 +194,8 @@ impl ActionRule {
 
     pub fn show_json(&self) -> Object {
         let mut all = Object::new();
-        for (pointer, Show { title, currency, minor_units, kind, name }) in &self.show {
-            let mut fields = Object::new();
-            for (name, text) in [("title", title), ("currency", currency)] {
-                if let Some(text) = text {
-                    fields.set(name, text.as_str());
-                }
-            }
-            if *minor_units {
-                fields.set("minor_units", true);
-            }
-            if let Some(kind) = kind {
-                fields.set("kind", kind.as_str());
-            }
-            if let Some(source) = name {
-                fields.set("name", source.to_json());
-            }
-            all.set(pointer.as_str(), fields);
+        for (pointer, show) in &self.show {
+            all.set(pointer.as_str(), show.view().into_json());
         }
         all
     }
@@ -252,6 +237,16 @@ pub struct Show {
 }
 
 impl Show {
+    pub fn view(&self) -> quorate_views::actions::Show {
+        quorate_views::actions::Show {
+            title: self.title.clone(),
+            currency: self.currency.clone(),
+            minor_units: self.minor_units.then_some(true),
+            kind: self.kind.map(|kind| kind.as_str().to_owned()),
+            name: self.name.as_ref().map(NameSource::to_json),
+        }
+    }
+
     /// The older way to declare an amount.
     pub fn amount(&self, pointer: &str) -> Option<AmountRule> {
         Some(AmountRule {

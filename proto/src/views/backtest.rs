@@ -1,4 +1,4 @@
-//! The cases of a backtest, as the server exports them and as `cases.jsonl` has them. People can edit that file, so readers are lenient.
+//! The cases of a backtest, as the server exports them and as `cases.jsonl` has them. People can edit that file, so each field can be missing.
 
 use agentprocess::json::Object;
 use quorate_views::record::StepDecision;
@@ -8,7 +8,7 @@ use super::CallEvent;
 
 /// One result of an agent: what it got, what it did, and what people made of it.
 #[derive(Clone, Debug, Default, View)]
-#[view(lenient, keys)]
+#[view(default, keys)]
 pub struct BacktestCase {
     pub run_id: Option<String>,
     /// Its number among the step's results in the run, from 1.
@@ -38,7 +38,7 @@ pub struct BacktestCase {
 }
 
 #[derive(Clone, Debug, View)]
-#[view(lenient)]
+#[view(default)]
 pub struct CaseAction {
     pub action: Option<u32>,
     pub tool: String,
@@ -55,7 +55,7 @@ pub struct CaseCall {
 
 /// A file that retention has deleted has only its id and its step.
 #[derive(Clone, Debug, View)]
-#[view(optional, lenient, keys)]
+#[view(optional, keys)]
 pub struct CaseFile {
     pub id: String,
     /// `None` for an input.

@@ -46,7 +46,7 @@ pub struct Correction {
 
 /// An amendment beside the actions that it has changed.
 #[derive(Clone, Debug, View)]
-#[view(default, lenient)]
+#[view(default)]
 pub struct AttributedAmendment {
     pub by: String,
     pub at: String,

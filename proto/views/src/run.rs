@@ -20,6 +20,13 @@ pub struct RunAnswer {
     pub body: String,
 }
 
+/// The part of a [`RunAnswer`] that `quorate_submit` returns.
+#[derive(View)]
+pub struct ShortRunAnswer {
+    pub run: Run,
+    pub steps: Vec<Step>,
+}
+
 #[derive(Clone, Debug, Default, View)]
 #[view(lenient, keys)]
 pub struct Run {

@@ -1,10 +1,10 @@
 //! Builds the run view and the result of `claim` (tools.md).
 
-use agentprocess::json::{Object, Value};
+use agentprocess::json::Value;
 use agentprocess::time::Timestamp;
 use quorate_proto::Claim;
 use quorate_views::claim::{ClaimAnswer, ClaimedStep, Extensions};
-use quorate_views::run::{Ended, Run, RunAnswer, Step};
+use quorate_views::run::{Ended, Run, RunAnswer, ShortRunAnswer, Step};
 use quorate_views::{Fields, Raw, View};
 
 use super::run::head::{Head, ItemHead, StepState};
@@ -37,10 +37,7 @@ pub fn run(head: &Head, definition: &Definition, journal: &Journal, at: Timestam
 
 /// Builds only `run` and `steps` of the run view.
 pub fn short_run(head: &Head, definition: &Definition, at: Timestamp) -> Value {
-    let mut view = Object::new();
-    view.set(RunAnswer::RUN, run_fields(head).into_json())
-        .set(RunAnswer::STEPS, steps(head, definition, at).into_json());
-    view.into()
+    ShortRunAnswer { run: run_fields(head), steps: steps(head, definition, at) }.into_json()
 }
 
 /// The result of `claim`, without the token.

@@ -232,7 +232,9 @@ impl Gateway {
 
     async fn actions_of(&self, agent: &Agent, id: &str) -> Result<Actions, CallError> {
         let found = self.request(agent, "resources/read", &json!({ "uri": format!("actions://{id}") }), None).await?;
-        Ok(views::lenient(&exact::parse(found["contents"][0]["text"].as_str().unwrap_or_default()).unwrap_or_default()))
+        let json = exact::parse(found["contents"][0]["text"].as_str().unwrap_or_default()).unwrap_or_default();
+        views::strict(&json)
+            .map_err(|error| CallError::Unavailable(format!("cannot read the actions of {id}: {error}")))
     }
 
     /// The latest that is known of a call when `goes_on` ends, at the deadline, or when the gateway stops.

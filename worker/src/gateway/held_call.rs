@@ -84,7 +84,7 @@ pub const RESULT: &str = "result";
 pub const CONTENT: &str = "content";
 
 fn answer_text(action: &Action) -> Option<String> {
-    let recorded = action.result.as_deref().filter(|text| !text.is_empty())?;
+    let recorded = action.result.as_str().filter(|text| !text.is_empty())?;
     Some(match stored_answer::read_error(recorded) {
         Some(answer) => CallResult::of_answer(answer).text,
         None => stored_answer::shortened(recorded, action.result_cut, stored_answer::BYTES_MAX),
@@ -305,7 +305,7 @@ impl HeldCall {
     /// Returns the tool's stored answer, or `None` unless it has more than a text.
     fn answer_of_tool(&self) -> Option<CallToolResult> {
         if self.state() == State::Failed {
-            return stored_answer::read_error(self.action.as_ref()?.result.as_deref()?);
+            return stored_answer::read_error(self.action.as_ref()?.result.as_str()?);
         }
         stored_answer::from_json(self.output(CONTENT)?)
     }

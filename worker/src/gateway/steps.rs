@@ -228,7 +228,7 @@ impl Step<'_> {
         let Some(done) = actions.iter().map(|listed| &listed.view).find(|action| action.state == "done") else {
             return self.submit(NOT_MADE, "A person has skipped it.", json!({})).await;
         };
-        let (summary, result) = ("The call was made.", done.result.as_deref().unwrap_or_default());
+        let (summary, result) = ("The call was made.", done.result.as_str().unwrap_or_default());
         let with_result = |bytes_max| json!({ RESULT: stored_answer::shortened(result, done.result_cut, bytes_max) });
         let content = self.caller.take_last_answer().and_then(|answer| stored_answer::to_json(&answer));
         let content = content.filter(|json| json.len() <= CONTENT_BYTES_MAX);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::Ordering;
 use std::sync::{MutexGuard, PoisonError};
 
+use quorate_views::Raw;
 use quorate_views::actions::{Action, Definition};
 use quorate_views::call_reply::Proposed;
 use quorate_views::claim::OpenAction;
@@ -147,7 +148,7 @@ impl Caller<'_> {
             if let Some(whole) = actions.results.get(&view.action) {
                 fields.insert(Action::RESULT.into(), whole.as_str().into());
                 fields.shift_remove(Action::RESULT_CUT);
-                view.result = Some(whole.clone());
+                view.result = Raw::new(Some(whole.clone()));
                 view.result_cut = false;
             }
         }

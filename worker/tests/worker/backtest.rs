@@ -156,6 +156,9 @@ echo '{{"output": {{"sum": '"$(cat "$QUORATE_INPUT_FILES/scan/a.txt")"'}}, "summ
     fixture.write("cases/cases.jsonl", fixture.read("cases/cases.jsonl").lines().next().unwrap());
     let cut = backtest(&fixture, "sum --step work --cases cases -- ./script").await;
     assert_contains(&cut.errors, "has 1 case, and 2 were saved");
+    fixture.write("cases/cases.jsonl", r#"{"decision": "aproved"}"#);
+    let mistyped = backtest(&fixture, "sum --step work --cases cases -- ./script").await;
+    assert_contains(&mistyped.errors, "cases.jsonl, line 1: field `decision`");
 }
 
 /// Writes a script that runs `before`, and then submits the output.

@@ -7,10 +7,11 @@ use agentprocess::json::Object;
 use quorate_proto::forecast::LimitFinding;
 use quorate_proto::money::AmountRule;
 use quorate_proto::showing::ValueKind;
-use quorate_views::Lenient;
+use quorate_views::Fields as _;
 pub use quorate_views::actions::{Action, Actions, BoundCall, Corrected, Definition, Name, Show};
 pub use quorate_views::amendment::AttributedAmendment;
 pub use quorate_views::objection::{Objection, ObjectionKind, Reason};
+use serde::de::Error as _;
 
 use super::exact_object;
 
@@ -19,15 +20,15 @@ pub fn read(json: &impl Display) -> serde_json::Result<Actions> {
     of(&exact_object(&mut serde_json::Deserializer::from_str(&json.to_string()))?)
 }
 
-/// Fails if a finding of the limits does not fit, since it may be a warning.
+/// Fails if any part does not fit, since a person would approve without seeing it.
 pub fn of(stored: &Object) -> serde_json::Result<Actions> {
-    let actions = Actions::read_lenient(stored);
+    let actions = Actions::read_fields(stored).map_err(serde_json::Error::custom)?;
     limit_findings(&actions)?;
     Ok(actions)
 }
 
 pub(crate) fn limit_findings(actions: &Actions) -> serde_json::Result<Vec<LimitFinding>> {
-    actions.limits.iter().map(super::read).collect()
+    actions.limits.iter().flatten().map(super::read).collect()
 }
 
 fn declared_amount(action: &Action) -> Option<AmountRule> {
@@ -49,6 +50,13 @@ pub(crate) fn amount_at(action: &Action, pointer: &str) -> Option<AmountRule> {
     declared_amount(action).filter(|amount| amount.at == pointer).or_else(|| {
         let show = action.show.get(pointer)?;
         let Show { title, currency, minor_units, .. } = show.clone();
-        quorate_proto::actions::Show { title, currency, minor_units, kind: kind_of(show), name: None }.amount(pointer)
+        quorate_proto::actions::Show {
+            title,
+            currency,
+            minor_units: minor_units == Some(true),
+            kind: kind_of(show),
+            name: None,
+        }
+        .amount(pointer)
     })
 }

@@ -75,7 +75,7 @@ pub(crate) fn correctors(
 /// The amendments since the agents last proposed.
 #[derive(Default)]
 pub(super) struct Round {
-    pub(super) amendments: Vec<Value>,
+    pub(super) amendments: Vec<AttributedAmendment>,
     pub(super) left_out: BTreeSet<u32>,
     /// The corrected values, by action and pointer.
     corrected: BTreeMap<u32, BTreeMap<String, Corrected>>,
@@ -102,7 +102,7 @@ impl Round {
                 approval: facts.process.steps[recorded.approval].id.clone(),
                 amendment: recorded.amendment.view(),
             };
-            round.amendments.push(shown.into_json());
+            round.amendments.push(shown);
             round.add(recorded);
         }
         Ok(round)
@@ -122,9 +122,11 @@ impl Round {
         }
     }
 
-    pub(super) fn corrections_of(&self, action: u32) -> Vec<Value> {
-        let show = |(pointer, Corrected { from, by }): (&String, &Corrected)| {
-            actions::Corrected { pointer: pointer.clone(), from: Some(from.clone()), by: by.clone() }.into_json()
+    pub(super) fn corrections_of(&self, action: u32) -> Vec<actions::Corrected> {
+        let show = |(pointer, Corrected { from, by }): (&String, &Corrected)| actions::Corrected {
+            pointer: pointer.clone(),
+            from: Some(from.clone()),
+            by: by.clone(),
         };
         self.corrected.get(&action).into_iter().flatten().map(show).collect()
     }

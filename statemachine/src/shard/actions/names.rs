@@ -9,7 +9,6 @@ use quorate_proto::checks::places;
 use quorate_proto::condition::at;
 use quorate_proto::showing::NameSource;
 use quorate_proto::tools::{CallOutcome, ToolCall};
-use quorate_views::View;
 use quorate_views::actions::Name;
 
 use crate::shard::run::data;
@@ -36,8 +35,13 @@ impl Names {
     }
 
     /// Returns the readable names of a call's arguments, by pointer.
-    pub(super) fn of_call(&mut self, facts: Facts<'_>, rule: &ActionRule, arguments: &Value) -> Result<Object, Fatal> {
-        let mut found = Object::new();
+    pub(super) fn of_call(
+        &mut self,
+        facts: Facts<'_>,
+        rule: &ActionRule,
+        arguments: &Value,
+    ) -> Result<BTreeMap<String, Name>, Fatal> {
+        let mut found = BTreeMap::new();
         for (pattern, source) in rule.show.iter().filter_map(|(pattern, show)| Some((pattern, show.name.as_ref()?))) {
             if !self.known.contains_key(source) {
                 self.known.insert(source.clone(), directory(facts, source, self.until)?);
@@ -45,10 +49,7 @@ impl Names {
             for place in places(arguments, pattern) {
                 let names = at(arguments, &place).and_then(id_text).and_then(|id| self.known[source].get(id));
                 if let Some((text, at)) = names.filter(|names| names.len() == 1).and_then(BTreeMap::first_key_value) {
-                    found.set(
-                        place,
-                        Name { text: text.clone(), from: source.from.clone(), at: at.to_string() }.into_json(),
-                    );
+                    found.insert(place, Name { text: text.clone(), from: source.from.clone(), at: at.to_string() });
                 }
             }
         }

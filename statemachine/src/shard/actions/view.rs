@@ -10,8 +10,11 @@ use quorate_proto::limits::period_text;
 use quorate_proto::money::AmountRule;
 use quorate_proto::question::Question;
 use quorate_proto::tools::{ToolCall, ToolRule, ToolRules};
-use quorate_views::View as _;
-use quorate_views::actions::{self as views, Action as ActionView, Actions, PassedOver, Show};
+use quorate_views::actions::{
+    self as views, Action as ActionView, Actions, Definition, OmittedActions, PassedOver, Show,
+};
+use quorate_views::objection::{Objection, Reason};
+use quorate_views::{Fields as _, Lenient as _, Raw};
 
 use super::amend::AmendableApproval;
 use super::context::Context;
@@ -27,7 +30,7 @@ use crate::shard::people::four_eyes;
 use crate::shard::questions::ask;
 use crate::shard::questions::waivers::Waivers;
 use crate::shard::rules;
-use crate::shard::run::data::{set_if_some, value_bytes};
+use crate::shard::run::data::value_bytes;
 use crate::shard::run::event::Shown;
 use crate::shard::run::gates::Facts;
 use crate::shard::run::head::StepState;
@@ -59,20 +62,17 @@ pub fn of_runs(
         let (definition, journal) = (definitions.of(store, &head)?, Journal::new(store, of.run));
         let facts = Facts::stored(&definition.process, &head, &journal);
         let mut view = View::new(facts, at, of.item, bytes_max)?;
-        let (count, mut content) = match of.item {
+        let (count, mut actions) = match of.item {
             Some(item) => view.of_item(item)?,
             None => view.of_run()?,
         };
-        view.add_context(&mut content)?;
-        Secrets::of_run(store, of.run)?.except_arguments_of(view.unconfirmed_tool.as_deref()).hide(&mut content);
-        let mut fields = if view.bytes_left.is_some() { content } else { Object::new() };
-        if view.bytes_left.is_none() {
-            fields.set(Actions::TOO_LARGE, count as u64);
-        }
-        fields
-            .set(Actions::RUN, of.run.to_string())
-            .set(Actions::PROCESS, head.process.as_str())
-            .set(Actions::TEST, head.test);
+        view.add_context(&mut actions)?;
+        let (run, process, test) = (of.run.to_string(), head.process.clone(), head.test);
+        let mut fields = match view.bytes_left {
+            Some(_) => Actions { run, process, test, ..actions }.into_object(),
+            None => OmittedActions { run, process, test, too_large: count as u64 }.into_object(),
+        };
+        Secrets::of_run(store, of.run)?.except_arguments_of(view.unconfirmed_tool.as_deref()).hide(&mut fields);
         found.push((*of, fields));
     }
     Ok(found)
@@ -123,33 +123,30 @@ impl<'a> View<'a> {
     }
 
     /// Adds what the run knows around its actions.
-    fn add_context(&mut self, fields: &mut Object) -> Result<(), Fatal> {
+    fn add_context(&mut self, view: &mut Actions) -> Result<(), Fatal> {
         let listed: BTreeSet<_> = self.plan.fixed_for(self.facts, |_| true).into_iter().collect();
         let left_out: Vec<_> = self.round.left_out.difference(&listed).copied().collect();
-        set_list(fields, Actions::LEFT_OUT, self.actions(&left_out, None, None)?);
+        view.left_out = self.actions(&left_out, None, None)?;
         let mut refused = Vec::new();
         for (call, objection) in self.context.refusals(self.facts.journal)? {
             let rule = self.rules.actions().find(|bound| bound.tool == call.tool).map(|bound| bound.action);
-            let mut entry = self.call(call, rule);
-            entry.set(ActionView::OBJECTION, objection);
-            refused.push(entry.into());
+            refused.push(ActionView { objection: Some(Objection::read_lenient(&objection)), ..self.call(call, rule) });
         }
         // These never make an answer too large for a list.
-        for (name, items) in
-            [(Actions::REFUSED, refused), (Actions::AMENDMENTS, std::mem::take(&mut self.round.amendments))]
-        {
-            if self.bytes_left >= Some(items.iter().map(value_bytes).sum()) {
-                set_list(fields, name, items);
-            }
+        if self.bytes_left >= Some(refused.iter().map(json_bytes).sum()) {
+            view.refused = refused;
         }
-        if !self.definitions.is_empty() {
-            fields.set(Actions::DEFINITIONS, std::mem::take(&mut self.definitions));
+        if self.bytes_left >= Some(self.round.amendments.iter().map(json_bytes).sum()) {
+            view.amendments = std::mem::take(&mut self.round.amendments);
         }
+        let definitions = self.definitions.iter().filter_map(|(tool, stored)| Some((tool, stored.as_object()?)));
+        view.definitions =
+            definitions.map(|(tool, stored)| (tool.to_owned(), Definition::read_lenient(stored))).collect();
         Ok(())
     }
 
     /// A call without its secrets, and what its rule says about its view. A secret of the present rule counts, too.
-    fn call(&self, call: ToolCall, rule: Option<&ActionRule>) -> Object {
+    fn call(&self, call: ToolCall, rule: Option<&ActionRule>) -> ActionView {
         let mut arguments = Value::from(call.arguments);
         let definition = self.definitions.get(&call.tool).and_then(Value::as_object);
         let mut secret = secrets::pointers(rule, definition, &arguments);
@@ -157,21 +154,20 @@ impl<'a> View<'a> {
             secret.extend(secrets::pointers(Some(present.action), None, &arguments));
         }
         secrets::mask(&mut arguments, &secret);
-        let show = rule.map_or_default(|rule| show_with_amount(rule, &arguments));
-        let mut fields = Object::new();
-        fields.set(ActionView::TOOL, call.tool).set(ActionView::ARGUMENTS, arguments).set(ActionView::SHOW, show);
-        set_list(&mut fields, ActionView::SECRETS, texts(BTreeSet::from_iter(secret)));
-        let Some(rule) = rule else { return fields };
-        if let Some(amount) = &rule.amount {
-            fields.set(ActionView::AMOUNT, amount.to_json());
+        ActionView {
+            tool: call.tool,
+            show: rule.map_or_default(|rule| show_with_amount(rule, &arguments)),
+            arguments: if let Value::Object(arguments) = arguments { arguments } else { Object::new() },
+            secrets: BTreeSet::from_iter(secret).into_iter().collect(),
+            amount: rule.and_then(|rule| rule.amount.as_ref()).map(AmountRule::to_json),
+            headline: rule.and_then(|rule| rule.headline.clone()),
+            valid_for: rule.and_then(|rule| rule.valid_for).map(period_text),
+            ..ActionView::default()
         }
-        set_if_some(&mut fields, ActionView::HEADLINE, rule.headline.as_deref());
-        set_if_some(&mut fields, ActionView::VALID_FOR, rule.valid_for.map(period_text).as_deref());
-        fields
     }
 
     /// Returns the number of the run's actions, and their view.
-    fn of_run(&mut self) -> Result<(usize, Object), Fatal> {
+    fn of_run(&mut self) -> Result<(usize, Actions), Fatal> {
         let mut listed = self.plan.fixed_for(self.facts, |_| true);
         let drafts = self.plan.lists.keys().filter_map(|position| self.plan.draft(self.facts.head, *position));
         listed.extend(drafts.flat_map(super::plan::List::numbers).collect::<Vec<_>>());
@@ -181,19 +177,21 @@ impl<'a> View<'a> {
         if numbers.len() == 1 {
             self.result_bytes_max = usize::MAX;
         }
-        let mut fields = Object::new();
-        fields.set(Actions::ACTIONS, self.actions(&numbers, None, None)?).set(Actions::REASONS, self.reasons(None)?);
-        Ok((numbers.len(), fields))
+        let view = Actions {
+            actions: self.actions(&numbers, None, None)?,
+            reasons: self.reasons(None)?,
+            ..Actions::default()
+        };
+        Ok((numbers.len(), view))
     }
 
-    fn of_item(&mut self, item: u32) -> Result<(usize, Object), Fatal> {
+    fn of_item(&mut self, item: u32) -> Result<(usize, Actions), Fatal> {
         let Facts { process, head, journal, .. } = self.facts;
         let open = head.open_item(item).map(|(step, _)| step);
         let step = open.or(self.plan.shown.get(&item).map(|(position, _)| *position as StepIndex));
         if let Some(step) = step.filter(|step| !matches!(process.steps[*step].kind, StepKind::Approve { .. })) {
             return self.of_question(step, item, open.is_some());
         }
-        let mut fields = Object::new();
         let shown = match (self.plan.shown(journal, item)?, open) {
             (Some(shown), _) => shown,
             // It has opened without rules, or below feature level 5, so the present rules decide.
@@ -201,7 +199,7 @@ impl<'a> View<'a> {
                 let gates = rules::gates(self.facts.store(), &head.org, &head.process)?;
                 shown::at_present(self.facts, &self.rules, &gates, &Plan::default(), step, item)
             }
-            (None, None) => return Ok((0, fields)),
+            (None, None) => return Ok((0, Actions::default())),
         };
         let previous = step.and_then(|step| self.plan.items_of(step).find(|earlier| *earlier < item));
         let previous = previous.map(|item| self.plan.shown(journal, item)).transpose()?.flatten();
@@ -209,36 +207,36 @@ impl<'a> View<'a> {
         let present: BTreeSet<_> = shown.actions.iter().copied().collect();
         let replaced: Vec<_> =
             before.difference(&present).copied().filter(|it| !self.round.left_out.contains(it)).collect();
-        fields.set(Actions::ACTIONS, self.actions(&shown.actions, Some(&shown), Some(&before))?);
-        fields
-            .set(Actions::REPLACED, self.actions(&replaced, previous.as_ref(), None)?)
-            .set(Actions::IS_AGAIN, !before.is_empty());
-        fields.set(Actions::EXPECTS_ACTIONS, shown.rules.actions().next().is_some());
+        let mut view = Actions {
+            actions: self.actions(&shown.actions, Some(&shown), Some(&before))?,
+            replaced: self.actions(&replaced, previous.as_ref(), None)?,
+            is_again: !before.is_empty(),
+            expects_actions: shown.rules.actions().next().is_some(),
+            ..Actions::default()
+        };
         // The rest would show the run's present state, and not what the person saw.
         if let Some(step) = open {
             let made = self.begun_besides(&shown.actions)?;
-            fields.set(Actions::MADE, self.actions(&made, None, None)?).set(Actions::CALLS, self.calls(&shown)?);
-            fields.set(Actions::REASONS, self.reasons(Some(&process.steps[step].id))?);
-            fields.set(Actions::UNSEEN_TOOLS, texts(shown::unseen_tools(process, &self.rules, step)));
+            view.made = self.actions(&made, None, None)?;
+            view.calls = self.calls(&shown)?;
+            view.reasons = self.reasons(Some(&process.steps[step].id))?;
+            view.unseen_tools =
+                shown::unseen_tools(process, &self.rules, step).into_iter().map(str::to_owned).collect();
             let voiding = VoidedApprovals::of(self.facts, &self.plan, &present)?;
-            let ids = |steps: &[StepIndex]| texts(steps.iter().map(|step| &process.steps[*step].id));
-            set_list(&mut fields, Actions::VOIDS, ids(&voiding.given));
-            set_list(&mut fields, Actions::RETURNS_TO, ids(&voiding.before(self.facts, step)));
-            let can_correct = self.rules.actions().any(|bound| !bound.action.correctable.is_empty());
-            let rules = can_correct.then(|| rules::get(self.facts.store(), &head.org, &head.process)).transpose()?;
-            if rules.as_ref().map_or(Ok(false), |rules| four_eyes::excludes_correctors(self.facts.store(), rules))? {
-                fields.set(Actions::EXCLUDES_CORRECTORS, true);
+            let ids = |steps: &[StepIndex]| steps.iter().map(|step| process.steps[*step].id.clone()).collect();
+            view.voids = ids(&voiding.given);
+            view.returns_to = ids(&voiding.before(self.facts, step));
+            if self.rules.actions().any(|bound| !bound.action.correctable.is_empty()) {
+                let rules = rules::get(self.facts.store(), &head.org, &head.process)?;
+                view.excludes_correctors = four_eyes::excludes_correctors(self.facts.store(), &rules)?;
             }
             // The node fills it, since the counters are in other shards.
-            if !shown.actions.is_empty() && self.rules.limits().next().is_some() {
-                fields.set(Actions::LIMITS, Vec::<Value>::new());
-            }
+            view.limits = (!shown.actions.is_empty() && self.rules.limits().next().is_some()).then(Vec::new);
         }
-        Ok((shown.actions.len(), fields))
+        Ok((shown.actions.len(), view))
     }
 
-    fn of_question(&mut self, step: StepIndex, item: u32, is_open: bool) -> Result<(usize, Object), Fatal> {
-        let mut fields = Object::new();
+    fn of_question(&mut self, step: StepIndex, item: u32, is_open: bool) -> Result<(usize, Actions), Fatal> {
         let question = ask::open(self.facts, step)?.filter(|_| is_open);
         if let Some(tool) = question.as_ref().and_then(Question::unconfirmed_tool) {
             self.definitions.remove(tool);
@@ -248,16 +246,18 @@ impl<'a> View<'a> {
             (Some(shown), _) => shown,
             // It was asked below feature level 6.
             (None, Some(question)) => shown::of_question(self.facts, &self.rules, &self.plan, step, item, question)?,
-            (None, None) => return Ok((0, fields)),
+            (None, None) => return Ok((0, Actions::default())),
         };
-        fields.set(Actions::ACTIONS, self.actions(&shown.actions, Some(&shown), None)?).set(Actions::IS_QUESTION, true);
-        if is_open {
-            fields.set(Actions::CALLS, self.calls(&shown)?);
-        }
         let mut earlier = question.as_ref().map_or_default(Question::earlier_actions);
         earlier.retain(|number| !shown.actions.contains(number));
-        set_list(&mut fields, Actions::MADE, self.actions(&earlier, None, None)?);
-        Ok((shown.actions.len(), fields))
+        let view = Actions {
+            actions: self.actions(&shown.actions, Some(&shown), None)?,
+            is_question: true,
+            calls: if is_open { self.calls(&shown)? } else { Vec::new() },
+            made: self.actions(&earlier, None, None)?,
+            ..Actions::default()
+        };
+        Ok((shown.actions.len(), view))
     }
 
     /// Whether the step would ask a person again before the call of this action.
@@ -283,8 +283,8 @@ impl<'a> View<'a> {
     }
 
     /// Returns false if the answer is too large with it.
-    fn fits(&mut self, part: &Value) -> bool {
-        self.bytes_left = self.bytes_left.and_then(|left| left.checked_sub(value_bytes(part)));
+    fn fits(&mut self, part: &(impl quorate_views::View + Clone)) -> bool {
+        self.bytes_left = self.bytes_left.and_then(|left| left.checked_sub(json_bytes(part)));
         self.bytes_left.is_some()
     }
 
@@ -294,7 +294,7 @@ impl<'a> View<'a> {
         numbers: &[u32],
         shown: Option<&Shown>,
         before: Option<&BTreeSet<u32>>,
-    ) -> Result<Vec<Value>, Fatal> {
+    ) -> Result<Vec<ActionView>, Fatal> {
         if numbers.is_empty() {
             return Ok(Vec::new());
         }
@@ -323,37 +323,31 @@ impl<'a> View<'a> {
             };
             let rule = shown.map_or(&self.rules, |shown| &shown.rules).rule(made_in, &call.tool);
             let rule = rule.and_then(ToolRule::action);
-            let mut fields = self.call(call, rule);
-            let arguments = fields.get(ActionView::ARGUMENTS).unwrap_or(&Value::Null);
-            let needs = Vec::from_iter(references::needed(arguments));
-            let names = rule.map(|rule| self.names.of_call(facts, rule, arguments)).transpose()?;
-            if let Some(names) = names.filter(|names| !names.is_empty()) {
-                fields.set(ActionView::NAMES, names);
-            }
-            fields.set(ActionView::ACTION, u64::from(*number)).set(ActionView::STATE, name);
-            fields.set(ActionView::PROPOSED_IN, proposed_in.as_str()).set(ActionView::MADE_IN, made_in.as_str());
-            set_list(&mut fields, ActionView::NEEDS, needs.iter().copied().map(u32::into_json).collect());
-            set_list(&mut fields, ActionView::CORRECTABLE, texts(correctable));
-            set_list(&mut fields, ActionView::CORRECTED, self.round.corrections_of(*number));
-            if let Some(Takeover { by, at }) = takeover {
-                fields.set(ActionView::PASSED_OVER, PassedOver { by, at: at.to_string() }.into_json());
-            }
-            if let Some(before) = before {
-                fields.set(ActionView::IS_NEW, !before.contains(number));
-            }
+            let call = self.call(call, rule);
+            let arguments = Value::from(call.arguments.clone());
+            let mut view = ActionView {
+                action: *number,
+                state: name.to_owned(),
+                proposed_in: proposed_in.clone(),
+                made_in: made_in.clone(),
+                names: rule.map(|rule| self.names.of_call(facts, rule, &arguments)).transpose()?.unwrap_or_default(),
+                needs: references::needed(&arguments).into_iter().collect(),
+                correctable,
+                corrected: self.round.corrections_of(*number),
+                passed_over: takeover.map(|Takeover { by, at }| PassedOver { by, at: at.to_string() }),
+                is_new: before.map(|before| !before.contains(number)),
+                ..call
+            };
             if let State::Called(call, _) = state {
                 let mut result = state.result(facts)?;
                 if let Some(result) = &mut result {
                     conceal::cut(result, self.result_bytes_max);
                 }
-                fields
-                    .set(ActionView::CALL, u64::from(call))
-                    .set(ActionView::RESULT, result.as_ref().map(|result| result.text.as_str()));
-                if result.is_some_and(|result| result.is_cut) {
-                    fields.set(ActionView::RESULT_CUT, true);
-                }
+                view.call = Some(call);
+                view.result_cut = result.as_ref().is_some_and(|result| result.is_cut);
+                view.result = Raw::new(result.map(|result| result.text));
             }
-            all.push(Value::from(fields));
+            all.push(view);
             if !self.fits(&all[all.len() - 1]) {
                 break;
             }
@@ -361,7 +355,7 @@ impl<'a> View<'a> {
         Ok(all)
     }
 
-    fn calls(&mut self, shown: &Shown) -> Result<Vec<Value>, Fatal> {
+    fn calls(&mut self, shown: &Shown) -> Result<Vec<views::BoundCall>, Fatal> {
         let mut all = Vec::new();
         for bound in shown::bound_calls(&shown.rules) {
             let BoundCall { step, tool, approved } = bound;
@@ -378,7 +372,7 @@ impl<'a> View<'a> {
                 count: rule.and_then(|rule| rule.calls),
                 secret: tool.is_some_and(|(tool, _)| self.rules.is_secret(tool)),
             };
-            all.push(call.into_json());
+            all.push(call);
             if !self.fits(&all[all.len() - 1]) {
                 break;
             }
@@ -387,7 +381,7 @@ impl<'a> View<'a> {
     }
 
     /// Returns why one approval, or each, is needed. A draft counts as if it were submitted.
-    fn reasons(&self, approval: Option<&str>) -> Result<Vec<Value>, Fatal> {
+    fn reasons(&self, approval: Option<&str>) -> Result<Vec<Reason>, Fatal> {
         let nothing = Object::new();
         let mut drafts = self.plan.lists.keys().filter(|step| self.plan.draft(self.facts.head, **step).is_some());
         let facts = drafts.next().map_or(self.facts, |step| self.facts.with_work(*step as StepIndex, &nothing));
@@ -398,7 +392,7 @@ impl<'a> View<'a> {
         for made_in in steps.into_iter().filter(|_| self.bytes_left.is_some()) {
             for reason in judge::judgement(facts, &self.rules, &self.plan, made_in as StepIndex)?.reasons {
                 if approval.is_none_or(|approval| approval == reason.approval) {
-                    all.push(reason.into_json());
+                    all.push(reason);
                 }
             }
         }
@@ -406,28 +400,21 @@ impl<'a> View<'a> {
     }
 }
 
-/// Clients of 0.4.0 know only `show`. They get the declared amount there, unless they would read other money than the rule does.
-fn show_with_amount(rule: &ActionRule, arguments: &Value) -> Object {
-    let mut show = rule.show_json();
+/// `show` also has the currency and unit of the declared amount, unless those alone would give other money than the rule reads.
+fn show_with_amount(rule: &ActionRule, arguments: &Value) -> BTreeMap<String, Show> {
+    let mut all: BTreeMap<_, _> = rule.show.iter().map(|(pointer, show)| (pointer.clone(), show.view())).collect();
     let is_read_alike = |amount: &&AmountRule| {
         let plain = AmountRule { decimals: BTreeMap::new(), ..(*amount).clone() };
         amount.totals(&[arguments]).is_ok_and(|totals| plain.totals(&[arguments]) == Ok(totals))
     };
     if let Some(amount) = rule.amount.as_ref().filter(is_read_alike) {
-        let mut fields = show.get(&amount.at).and_then(Value::as_object).cloned().unwrap_or_default();
-        fields.set(Show::CURRENCY, amount.currency.as_str()).set(Show::MINOR_UNITS, amount.minor_units);
-        show.set(amount.at.as_str(), fields);
+        let show = all.entry(amount.at.clone()).or_default();
+        show.currency = Some(amount.currency.clone());
+        show.minor_units = Some(amount.minor_units);
     }
-    show
+    all
 }
 
-/// Leaves out an empty list.
-fn set_list(fields: &mut Object, name: &str, items: Vec<Value>) {
-    if !items.is_empty() {
-        fields.set(name, items);
-    }
-}
-
-fn texts<T: AsRef<str>>(texts: impl IntoIterator<Item = T>) -> Vec<Value> {
-    texts.into_iter().map(|text| text.as_ref().into()).collect()
+fn json_bytes(view: &(impl quorate_views::View + Clone)) -> u64 {
+    value_bytes(&view.clone().into_json())
 }

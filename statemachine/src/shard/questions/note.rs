@@ -7,7 +7,7 @@ use quorate_proto::question::{
 
 use crate::replay::questions::notes::{self, CHOICES, SKIP_CHOICE};
 
-/// Lists show only its first line. The commands of 0.4.0 recognize [`CHOICES`] and [`SKIP_CHOICE`], so these lines stay.
+/// Lists show only its first line.
 pub fn of(question: &Question) -> String {
     let mut lines = match question {
         Question::StoppedCall(stopped) => of_stopped_call(stopped),

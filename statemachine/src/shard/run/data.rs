@@ -184,12 +184,6 @@ fn with_work(record: views::Record, work: &WorkRecord) -> views::Record {
     }
 }
 
-pub(crate) fn set_if_some(fields: &mut Object, name: &str, text: Option<&str>) {
-    if let Some(text) = text {
-        fields.set(name, text);
-    }
-}
-
 fn len(text: &str) -> u64 {
     text.len() as u64
 }

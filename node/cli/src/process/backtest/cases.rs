@@ -13,7 +13,7 @@ use quorate_model::routes;
 use quorate_model::sentence::quantity;
 use quorate_proto::FileId;
 use quorate_proto::views::{BacktestCase, CaseFile};
-use quorate_views::Lenient as _;
+use quorate_views::Fields as _;
 use serde::{Deserialize, Serialize};
 
 use crate::client::Client;
@@ -101,7 +101,7 @@ impl Cases {
         let lines = (1u64..).zip(lines).filter(|(_, line)| !line.as_ref().is_ok_and(|line| line.trim().is_empty()));
         Ok(lines.map(move |(number, line)| {
             line.map_err(anyhow::Error::from)
-                .and_then(|line| Ok(BacktestCase::read_lenient(&parse(&line)?)))
+                .and_then(|line| Ok(BacktestCase::read_fields(&parse(&line)?)?))
                 .with_context(|| format!("{}, line {number}", path.display()))
         }))
     }
@@ -189,7 +189,7 @@ async fn save_files(client: &Client, folder: &Path, case: &mut Object) -> anyhow
     let Some(Value::Array(files)) = case.get_mut(BacktestCase::FILES) else { return Ok(()) };
     for file in files {
         let Value::Object(fields) = file else { continue };
-        let file = CaseFile::read_lenient(fields);
+        let file = CaseFile::read_fields(fields)?;
         fields.remove(CaseFile::URL);
         let Some((url, path)) = file.url.as_ref().zip(Cases::path_of(folder, &file)) else { continue };
         let failed = |why: String| format!("cannot download the file {}: {why}", file.id);

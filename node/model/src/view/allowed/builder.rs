@@ -59,7 +59,7 @@ impl<'a> Builder<'a> {
             title: own_title.unwrap_or_else(|| visible(&title(name))),
             description: definition.and_then(|it| excerpt(it.description.as_deref()?, DESCRIPTION_CHARS_MAX)),
             destination: definition.and_then(|it| it.destination.as_deref()).map(visible),
-            is_destructive: definition.is_some_and(|it| it.destructive),
+            is_destructive: definition.is_some_and(|it| it.destructive == Some(true)),
             ..Call::default()
         };
         self.latest = Some((action.clone(), call.clone()));
@@ -75,7 +75,7 @@ impl<'a> Builder<'a> {
             step: action.made_in.clone(),
             state: action.state.clone(),
             tag: (action.state != "open").then(|| state_text(&action.state)),
-            result: action.result.as_deref().filter(|result| !result.is_empty()).map(start_of_result),
+            result: action.result.as_str().filter(|result| !result.is_empty()).map(start_of_result),
             ..self.blank_call(action)
         };
         let source = Source::Action(action, self.actions.definitions.get(&action.tool).map(|it| &it.input_schema));

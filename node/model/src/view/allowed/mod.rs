@@ -138,8 +138,9 @@ impl Allowed {
                 allowed.sums.add(&call.sums);
             }
             if actions.is_again && action.state == "open" {
-                call.tag = call.tag.or(Some(if action.is_new { NEW_TAG } else { "As before" }));
-                if let Some(old) = action.is_new.then(|| rework::take_replaced(action, &mut replaced)).flatten() {
+                let is_new = action.is_new == Some(true);
+                call.tag = call.tag.or(Some(if is_new { NEW_TAG } else { "As before" }));
+                if let Some(old) = is_new.then(|| rework::take_replaced(action, &mut replaced)).flatten() {
                     let old = builder.action(old);
                     rework::compare(&mut call, old, &mut builder.budget.differ);
                 }

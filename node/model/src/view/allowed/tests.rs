@@ -55,6 +55,12 @@ fn view(actions: &serde_json::Value) -> Allowed {
     Allowed::of(&read(actions).unwrap(), &English(Titles::default()))
 }
 
+#[test]
+fn an_action_that_does_not_fit_its_view_is_an_error_and_no_empty_call() {
+    let error = read(&one(json!({ "arguments": "amount=4800" }))).unwrap_err();
+    assert_eq!(error.to_string(), "field `actions.arguments` is not an object");
+}
+
 /// Such as `[-10-]{+100+} percent`.
 fn marked(spans: &[Span]) -> String {
     let text = |Span { change, text }: &Span| match change {

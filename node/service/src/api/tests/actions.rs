@@ -230,7 +230,7 @@ fn after_a_rejection_the_approver_sees_what_changed_and_no_threshold_applies() {
     assert!(refund.route(&claim, "pay").contains("A person has decided"));
     assert_eq!(refund.route(&claim, "ok"), "");
     let shown = refund.shown();
-    assert_eq!(shown.actions.iter().map(|action| action.is_new).collect::<Vec<_>>(), [false, true]);
+    assert_eq!(shown.actions.iter().map(|action| action.is_new).collect::<Vec<_>>(), [Some(false), Some(true)]);
     assert_eq!(arguments(&shown.replaced), [amount(4800)]);
     assert_ne!(text(&refund.item(), "snapshot"), first);
 }

@@ -1,9 +1,9 @@
 //! What approving does, or what a question is about, in a message (ACTIONS). A message has all arguments or none, since a part could mislead.
 
 use quorate_env::delivery::{ApprovalEffects, Item};
+use quorate_model::view;
 use quorate_model::view::allowed::Allowed;
 use quorate_model::view::shown::AnyFormat;
-use quorate_model::view::{self, Actions};
 use quorate_proto::WorkItemId;
 use quorate_proto::actions::ActionsOf;
 use quorate_raft::groups::GroupState;
@@ -52,7 +52,7 @@ pub(super) fn add_to(
         }
     };
     let summary = format!("{start} The page has each argument.");
-    let text = allowed.to_text() + stored.get(Actions::LIMITS).map_or("", |_| HAS_LIMITS);
+    let text = allowed.to_text() + actions.limits.as_ref().map_or("", |_| HAS_LIMITS);
     if !is_secret && allowed.too_large.is_none() && text.len() <= TEXT_BYTES_MAX {
         return Ok(Item { allows: Some(ApprovalEffects { summary, text }), ..item });
     }
