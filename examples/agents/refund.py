@@ -2,7 +2,7 @@
 """Does the agent steps of the example goodwill-refund for `quorate worker`.
 
 quorate worker --sample examples/agents/refund-claim.json -- examples/agents/refund.py
-PAYMENTS_URL=https://… quorate worker --mode live --process goodwill-refund -- examples/agents/refund.py
+PAYMENTS_URL=https://… quorate worker --process goodwill-refund -- examples/agents/refund.py
 """
 
 import json

@@ -14,11 +14,11 @@ use reqwest::Url;
 /// escalates a step that it cannot finish. It executes approved actions itself, with the tools of --mcp-config.
 /// Next to a running quorate dev, it needs no connection options.
 ///
-///   quorate worker --mode live --process supplier-onboarding -- examples/screen
-///   quorate worker --mode live --model qwen3 --base-url http://127.0.0.1:11434/v1 --mcp-config mcp.json
-///   quorate worker --mode live --step pay --mcp-config mcp.json
-///   quorate worker --mode live --process supplier-screening --agentd
-///   quorate worker --mode live --agentd --mcp-config mcp.json
+///   quorate worker --process supplier-onboarding -- examples/screen
+///   quorate worker --model qwen3 --base-url http://127.0.0.1:11434/v1 --mcp-config mcp.json
+///   quorate worker --step pay --mcp-config mcp.json
+///   quorate worker --process supplier-screening --agentd
+///   quorate worker --agentd --mcp-config mcp.json
 ///   quorate worker --sample claim.json -- ./script
 #[derive(clap::Args)]
 #[command(verbatim_doc_comment)]
@@ -37,9 +37,9 @@ pub struct Args {
     /// Only steps with this id; repeat it for several
     #[arg(long, value_name = "ID")]
     pub(crate) step: Vec<String>,
-    /// Only steps of live runs, or of test runs (default: all, with a warning)
-    #[arg(long, value_name = "MODE", env = "QUORATE_WORKER_MODE")]
-    pub(crate) mode: Option<Mode>,
+    /// Only steps of live runs, or of test runs
+    #[arg(long, value_name = "MODE", env = "QUORATE_WORKER_MODE", default_value = "live")]
+    pub(crate) mode: Mode,
     /// Exit when no step is ready, with status 1 if the worker is broken. Never waits for the end of a pause
     #[arg(long)]
     pub(crate) once: bool,

@@ -301,7 +301,7 @@ impl Dispatcher {
     fn wants(&self, ready: &ReadyStep, novelty: ProbePreference) -> bool {
         let steps = &self.worker.args.step;
         (steps.is_empty() || steps.contains(&ready.step_id))
-            && self.worker.args.mode.is_none_or(|mode| mode.includes(&ready.mode))
+            && self.worker.args.mode.includes(&ready.mode)
             && self.worker.health.admits(ready, novelty)
             && !self.postponed.contains(&(ready.run_id.clone(), ready.step_id.clone()))
             && !self.unsupported.contains(&ready.definition())

@@ -123,9 +123,6 @@ impl Worker {
             // No error: a service can start first, and a retired process can still have runs.
             log!("--process {name}: no such process is published");
         }
-        if args.mode.is_none() {
-            log!("warning: this worker does the steps of test runs, too; choose with --mode live, test or all");
-        }
         let rate = StartRateLimiter::new(args.limits.rate);
         let wants_all = ((script.is_some() || model.is_some())
             && args.process.len().max(args.step.len()) <= FILTER_NAMES_MAX)
@@ -171,9 +168,9 @@ impl Worker {
         }
         let mut take = json!({ "processes": self.args.process, "steps": self.args.step });
         match self.args.mode {
-            Some(Mode::Live) => take["mode"] = "live".into(),
-            Some(Mode::Test) => take["mode"] = "test".into(),
-            Some(Mode::All) | None => (),
+            Mode::Live => take["mode"] = "live".into(),
+            Mode::Test => take["mode"] = "test".into(),
+            Mode::All => (),
         }
         Some((take, self.rate.try_turn()?))
     }

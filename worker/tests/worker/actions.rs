@@ -257,11 +257,11 @@ async fn a_test_run_proposes_and_makes_nothing_and_a_live_one_also_reads() {
     let turns = [proposes(r#"{"order": "R", "account": "lookup"}"#), proposes(r#"{"order": "A"}"#), finishes()];
     for (mode, read, sent) in [("test", "This is a test run", ""), ("live", "succeeded", "RA")] {
         let run = fixture.start_in(mode, "payout", "").await;
-        let requests = converse(&fixture, CONFIG, &turns).await;
+        let requests = converse(&fixture, &format!("--mode={mode} {CONFIG}"), &turns).await;
         assert_contains(requests[1].last_text(), read);
         assert_contains(requests[2].last_text(), "as action 1");
         fixture.decide(&run, "approved", "Fine.").await;
-        converse(&fixture, &format!("{CONFIG} --test-tool=shop/*"), &[]).await;
+        converse(&fixture, &format!("--mode={mode} {CONFIG} --test-tool=shop/*"), &[]).await;
         assert_eq!(summary(&fixture, &run).await.contains("test run"), mode == "test");
         assert_eq!(paid_orders(&fixture), sent);
     }

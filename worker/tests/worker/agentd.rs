@@ -131,7 +131,7 @@ async fn a_workflow_gets_only_what_the_operator_grants() {
         ("live", "private", "--agentd-config=live.yaml", "loopback"),
     ] {
         let run = fixture.start_in(mode, "flow", text).await;
-        fixture.once(&agentd(options)).await.unwrap();
+        fixture.once(&agentd(&format!("--mode={mode} {options}"))).await.unwrap();
         assert_contains(&fixture.escalated(&run).await, note);
         assert_eq!(fixture.read("notes"), "");
     }
@@ -202,6 +202,6 @@ async fn a_workflow_uses_the_operators_model_and_mcp_server() {
     ];
     fixture.publish("flow", &workflow(&steps));
     let run = fixture.start_in("test", "flow", "Acme").await;
-    fixture.once(&agentd("--agentd-test-config=test.json --agentd-read=tools")).await.unwrap();
+    fixture.once(&agentd("--mode=test --agentd-test-config=test.json --agentd-read=tools")).await.unwrap();
     assert_eq!(fixture.accepted(&run).await["output"]["text"], "Hello core-2");
 }

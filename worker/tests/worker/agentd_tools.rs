@@ -124,7 +124,7 @@ async fn a_workflow_reads_and_pays_by_the_rules() {
     }
 
     let run = start_in(&fixture, "test").await;
-    fixture.once(&agentd(&format!("{CONFIG} --test-tool=shop/get_order"))).await.unwrap();
+    fixture.once(&agentd(&format!("{CONFIG} --mode=test --test-tool=shop/get_order"))).await.unwrap();
     assert_contains(&fixture.escalated(&run).await, "This is a test run, so shop/refund is not called");
     assert_eq!(reached(&fixture), "get_order refund get_order");
 }

@@ -247,17 +247,16 @@ async fn the_rate_counts_all_tries() {
 }
 
 #[tokio::test]
-async fn the_mode_chooses_runs_and_its_absence_is_a_warning() {
+async fn only_live_runs_are_taken_unless_the_mode_says_otherwise() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     fixture.script(DONE);
-    for (chosen, other) in [("live", "test"), ("test", "live")] {
+    for (option, chosen, other) in
+        [("", "live", "test"), ("--mode=live", "live", "test"), ("--mode=test", "test", "live")]
+    {
         let (wanted, left) = (fixture.start_in(chosen, "job", "a").await, fixture.start_in(other, "job", "b").await);
-        let log = fixture.once(&format!("--mode={chosen} -- ./script")).await.unwrap();
-        assert!(log.contains(&wanted) && !log.contains(&left) && !log.contains("warning"), "{log}");
-        assert_contains(
-            &fixture.once("-- ./script").await.unwrap(),
-            "warning: this worker does the steps of test runs",
-        );
+        let log = fixture.once(&format!("{option} -- ./script")).await.unwrap();
+        assert!(log.contains(&wanted) && !log.contains(&left), "{option}: {log}");
+        fixture.once("--mode=all -- ./script").await.unwrap();
         fixture.accepted(&left).await;
     }
 }

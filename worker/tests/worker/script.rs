@@ -17,13 +17,13 @@ async fn a_script_corrects_its_result_and_gets_a_new_key_only_for_rework() {
     );
     let text = "$(touch injected) `touch injected` \"ü\"\n";
     let run = fixture.start_in("test", "job", text).await;
-    fixture.once("-- sh script").await.unwrap();
+    fixture.once("--mode=test -- sh script").await.unwrap();
     let evidence = fixture.accepted(&run).await["evidence"].take();
     assert_eq!(download(evidence[0]["url"].as_str().unwrap()).await, "found\n");
     assert_eq!(download(evidence[1]["url"].as_str().unwrap()).await, "inline");
     assert_eq!(evidence[2], json!({ "kind": "link", "ref": "DOC-1" }));
     fixture.decide(&run, "rejected", "Again.").await;
-    fixture.once("-- ./script").await.unwrap();
+    fixture.once("--mode=test -- ./script").await.unwrap();
 
     let claims: Vec<Value> = fixture.read("claims").lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let keys: Vec<_> = claims.iter().map(|claim| claim["key"].as_str().unwrap()).collect();

@@ -126,11 +126,10 @@ async fn a_program_gets_each_digit_and_the_key_in_its_argument() {
 async fn a_test_run_calls_only_tools_that_are_named_for_tests() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     paying_script(&fixture, &format!("pay; echo $? >status; {DONE}"));
-    for (option, status, paid) in
-        [("", "77\n", 0), ("--mode=test --test-tool=crm/*", "77\n", 0), ("--test-tool=shop/*", "0\n", 1)]
+    for (option, status, paid) in [("", "77\n", 0), ("--test-tool=crm/*", "77\n", 0), ("--test-tool=shop/*", "0\n", 1)]
     {
         let run = fixture.start_in("test", "job", "A").await;
-        fixture.once(&format!("{option} {SCRIPT}")).await.unwrap();
+        fixture.once(&format!("--mode=test {option} {SCRIPT}")).await.unwrap();
         fixture.accepted(&run).await;
         assert_eq!((fixture.read("status").as_str(), payments(&fixture, "A").len()), (status, paid), "{option}");
     }

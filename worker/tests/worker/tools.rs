@@ -18,7 +18,7 @@ async fn a_model_uses_real_tools_but_only_allowed_ones_in_a_test_run() {
     } });
     fixture.write("mcp.json", &servers.to_string());
     fixture.write("ledger.txt", "");
-    let options = "--mcp-config=mcp.json --test-tool=ledger/read";
+    let options = "--mode=all --mcp-config=mcp.json --test-tool=ledger/read";
 
     let run = fixture.start("job", "pay").await;
     let turns = [

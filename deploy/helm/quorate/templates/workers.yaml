@@ -69,7 +69,6 @@ spec:
             {{- toYaml .args | nindent 12 }}
           env:
             - { name: HOME, value: /tmp }
-            {{- /* The same as --mode, which the quorate of an older image would refuse. */}}
             - { name: QUORATE_WORKER_MODE, value: {{ default "live" .mode }} }
             {{- with .env }}{{ toYaml . | nindent 12 }}{{ end }}
           ports: [{ name: metrics, containerPort: 9090 }]
