@@ -27,6 +27,9 @@ use crate::exact::Headers;
 use crate::log::log;
 use crate::transport::{self, Mcp};
 
+/// The variables that a server's program gets besides those of its entry. Others can have the secrets of other servers. The official
+/// SDKs pass on the same.
+const INHERITED_VARIABLES: [&str; 6] = ["HOME", "LOGNAME", "PATH", "SHELL", "TERM", "USER"];
 const CONNECT_TIMEOUT: Duration = Duration::from_mins(2);
 
 #[derive(Clone)]
@@ -267,7 +270,8 @@ impl ToolServer {
 
     async fn spawn(&self, program: &Path, discovers: bool, children: &Children) -> anyhow::Result<Connection> {
         let mut command = child::command(program, None);
-        command.args(&self.config.args).env_remove("OPENAI_API_KEY").envs(&self.config.env);
+        let inherited = INHERITED_VARIABLES.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
+        command.args(&self.config.args).env_clear().envs(inherited).envs(&self.config.env);
         if let Some(folder) = &self.config.cwd {
             command.current_dir(folder);
         }

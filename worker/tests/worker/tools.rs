@@ -1,6 +1,6 @@
 //! The tools of a model, and the file that configures them.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::chat::{Chat, RESULT, answers, assert_not_escalated, calls, configure_ledger, converse, error, says};
 use crate::fixture::{Fixture, LONG_LEASE_S, assert_contains, build_folder};
@@ -116,6 +116,24 @@ async fn a_file_loads_as_an_editor_writes_it() {
     fixture.start("job", "pay").await;
     converse(&fixture, "--mcp-config=.vscode/mcp.json", &[calls("ledger__book", PAID), says(RESULT)]).await;
     assert_eq!(fixture.read("my books.txt"), "paid\n");
+}
+
+#[tokio::test]
+async fn a_server_gets_no_variable_of_another_entry() {
+    let fixture = Fixture::new(1, LONG_LEASE_S).await;
+    let program = build_folder().join("examples/ledger");
+    let entry = |name: &str, env: Value| json!({ "command": "sh", "args": ["-c", format!("env >{name}.env; exec {}", program.display())], "env": env });
+    let servers = json!({ "mcpServers": {
+        "bank": entry("bank", json!({ "LEDGER": "ledger.txt", "TOKEN": "${CANARY}" })),
+        "weather": entry("weather", json!({ "LEDGER": "ledger.txt" })),
+    } });
+    fixture.write("mcp.json", &servers.to_string());
+    fixture.write("ledger.txt", "");
+    fixture.start("job", "pay").await;
+    converse(&fixture, "--mcp-config=mcp.json", &[says(RESULT)]).await;
+    assert_contains(&fixture.read("bank.env"), "TOKEN=canary-variable");
+    let other = fixture.read("weather.env");
+    assert!(other.contains("PATH=") && !other.contains("canary") && !other.contains("model-key"), "{other}");
 }
 
 #[tokio::test]
