@@ -87,7 +87,11 @@ impl Payout {
 
     fn bind(&self, bindings: &str) {
         let file = self.dev.folder.file("payout/bindings.yaml", bindings);
-        self.dev.says("ops", &format!("process apply {}", file.parent().unwrap().display()), "changed the bindings");
+        self.dev.says(
+            "ops",
+            &format!("process apply --yes {}", file.parent().unwrap().display()),
+            "changed the bindings",
+        );
     }
 
     /// Returns the path of an export with the outcome of a call. An export can lack the last moments.

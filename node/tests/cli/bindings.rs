@@ -54,6 +54,6 @@ fn an_imported_folder_is_published_with_its_rules_and_their_absence_is_said() {
     assert!(process(&["bindings", "order-refund"]).1.contains("shop/refund:"));
     assert!(process(&["map", example]).1.contains("Writes with shop/refund"));
     let none = folder.file("none.yaml", "{}");
-    assert!(process(&["bindings", "order-refund", "--set", none.to_str().unwrap()]).2.contains(NO_RULE));
+    assert!(process(&["bindings", "order-refund", "--yes", "--set", none.to_str().unwrap()]).2.contains(NO_RULE));
     assert!(process(&["show", "order-refund"]).2.contains(NO_RULE));
 }

@@ -157,7 +157,7 @@ async fn an_owner_neither_approves_her_manual_run_nor_reads_other_drafts() {
 
     dev.says("ops", "agent-keys create bot", "quorate_key_");
     let typos = dev.folder.file("typos.yaml", "access: { owners: [finn@example.com], starters: [agent:bot] }");
-    let set = format!("process bindings pay --set {}", typos.display());
+    let set = format!("process bindings pay --yes --set {}", typos.display());
     assert!(dev.says("fin", &set, "write agent:key:bot").contains("you are not among them"));
 }
 
@@ -221,6 +221,19 @@ async fn a_terminal_asks_before_an_older_file_opens_all_runs() {
         dev.answers(&format!("process apply {}", file.parent().unwrap().display()), "weaker?", answer);
         assert_eq!(dev.says("ops", "process bindings pay", "roles").contains("readers"), is_restricted);
     }
+}
+
+#[test]
+fn a_job_needs_yes_to_apply_an_older_file_that_opens_all_runs() {
+    let dev = Dev::new("access: { readers: [] }");
+    let file = dev.folder.file("pay/bindings.yaml", "roles: { finance: g_finance }");
+    let apply = format!("process apply {}", file.parent().unwrap().display());
+    for command in [apply.clone(), format!("process bindings pay --set {}", file.display())] {
+        dev.says("ops", &command, "to confirm, add --yes");
+        dev.says("ops", "process bindings pay", "readers");
+    }
+    dev.says("ops", &format!("{apply} --yes"), "weaker:");
+    assert!(!dev.says("ops", "process bindings pay", "roles").contains("readers"));
 }
 
 #[test]

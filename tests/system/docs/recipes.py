@@ -54,7 +54,7 @@ class Server(DevServer):
         return answer["data"]
 
     def apply(self, recipe: str) -> None:
-        self.command("process", "apply", DOCS / "recipes" / recipe)
+        self.command("process", "apply", "--yes", DOCS / "recipes" / recipe)
 
     def advance(self, duration: str) -> datetime:
         answer = json.loads(request_admin(self.admin_port, "/test/clock", {"advance": duration}, self.tokens[OPS]))

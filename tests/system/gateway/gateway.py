@@ -46,7 +46,7 @@ def prepare(bed: Bed, rules: dict[str, str], escalations: str = "g_ops", options
         bindings.write_text(f"{before}{tool}: {rule}{after}")
     bindings.write_text(bindings.read_text().replace('escalations: "g_finance"', f"escalations: {escalations}"))
     (bed.folder / "gateway.key").write_text(wait_for("a key", lambda: bed.operate("agent-keys", "create", "gateway")))
-    bed.operate("process", "apply", str(bed.folder / HOLD))
+    bed.operate("process", "apply", "--yes", str(bed.folder / HOLD))
     return printed
 
 

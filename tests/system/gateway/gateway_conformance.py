@@ -57,7 +57,7 @@ def start_gateway(bed: Bed, server_port: int) -> int:
     reads = {f"{SERVER}/{tool['definition']['name']}": {"writes": False} for tool in accepted}
     bindings = {"roles": {"approver": "g_finance"}, "tools": {"propose": reads}}
     (bed.folder / HOLD / "bindings.yaml").write_text(json.dumps(bindings))
-    bed.operate("process", "apply", str(bed.folder / HOLD))
+    bed.operate("process", "apply", "--yes", str(bed.folder / HOLD))
     gateway = Gateway(bed)
     gateway.start()
     gateway.wait_until_ready()

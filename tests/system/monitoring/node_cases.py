@@ -109,7 +109,7 @@ def bind_webhook(experiment: Experiment, onset: Onset) -> Cluster:
 def set_bindings(cluster: Cluster, bindings: object) -> None:
     file = cluster.folder / "bindings.json"
     file.write_text(json.dumps(bindings))
-    result = cluster.run("process", "bindings", "p", "--set", str(file))
+    result = cluster.run("process", "bindings", "p", "--yes", "--set", str(file))
     assert result.returncode == 0, result.stderr
 
 
@@ -576,7 +576,7 @@ def cause_refused_schedule(cluster: Cluster) -> None:
     file = cluster.folder / "bindings.yaml"
     for schedules in ({}, {"often": schedule}):
         file.write_text(json.dumps({"key": "text", "schedules": schedules}))
-        assert cluster.run("process", "bindings", "p", "--set", str(file)).returncode == 0
+        assert cluster.run("process", "bindings", "p", "--yes", "--set", str(file)).returncode == 0
         cluster.try_start_run()
     wait_for_text(lambda: cluster.output("schedules", "show", "p", "often"), "often: refused")
 

@@ -81,7 +81,7 @@ class Bed:
         (folder / "PROCESS.md").write_text(f"---\nname: {name}\ndescription: A test.\n{process}\n---\nA test.\n")
         roles = "{ finance: g_finance }" if "person: finance" in process else "{}"
         (folder / "bindings.yaml").write_text(f"escalations: g_ops\nroles: {roles}\n{bindings}\n")
-        self.operate("process", "apply", str(folder))
+        self.operate("process", "apply", "--yes", str(folder))
         return folder
 
     def admin_text(self, path: str, body: Json | None = None) -> str:

@@ -52,7 +52,7 @@ class LedgerBed(Bed):
         (self.folder / "mcp.json").write_text(json.dumps({"mcpServers": {"ledger": server}}))
         (self.folder / "gateway.key").write_text(self.operate("agent-keys", "create", "gateway").strip())
         self.operate("gateway", "init", "--mcp-config", "mcp.json", LEDGER_KEY=self.ledger_key)
-        self.operate("process", "apply", HOLDING_PROCESS)
+        self.operate("process", "apply", "--yes", HOLDING_PROCESS)
 
     def stop_processes(self) -> None:
         """Lets each one end its own children, as PostgreSQL has them."""

@@ -18,7 +18,7 @@ pub fn publish(fixture: &Fixture, steps: &str, bindings: &str) {
     let head = "name: payout\ndescription: A test.\ninputs: { text: string }";
     fixture.write("payout/PROCESS.md", &format!("---\n{head}\nsteps: {steps}\n---\nA test.\n"));
     fixture.write("payout/bindings.yaml", &format!("escalations: g_ops\n{bindings}\n"));
-    fixture.operate(&["process", "apply", fixture.path("payout").to_str().unwrap()]);
+    fixture.operate(&["process", "apply", "--yes", fixture.path("payout").to_str().unwrap()]);
 }
 
 /// A server with the process `payout`, whose tool `shop/refund` has this rule.

@@ -374,7 +374,7 @@ async fn proposed_actions_are_compared_and_a_making_step_is_refused() {
   { id: pay, agent: Pay. }, { id: done, finish: done }]";
     fixture.publish_steps("payout", "{ text: string }", steps);
     fixture.write("rules.yaml", "actions: { bank/pay: { require: { /amount: { at_most: 100 } } } }");
-    fixture.operate(&["process", "bindings", "payout", "--set", fixture.path("rules.yaml").to_str().unwrap()]);
+    fixture.operate(&["process", "bindings", "payout", "--yes", "--set", fixture.path("rules.yaml").to_str().unwrap()]);
     let proposing = |amounts: &[u32]| {
         let calls = amounts
             .iter()

@@ -90,7 +90,7 @@ pub fn publish_with_rule(fixture: &Fixture, name: &str, rule: &str) {
     fixture.write(&format!("{name}/PROCESS.md"), &process);
     let bindings = format!("escalations: g_ops\ntools:\n  work:\n    shop/refund: {rule}\n");
     fixture.write(&format!("{name}/bindings.yaml"), &bindings);
-    fixture.operate(&["process", "apply", fixture.path(name).to_str().unwrap()]);
+    fixture.operate(&["process", "apply", "--yes", fixture.path(name).to_str().unwrap()]);
 }
 
 /// Writes a script whose `$order` is the run's input. `pay` pays it, `with PROGRAM` lets another program do so, and `first` succeeds once

@@ -253,7 +253,7 @@ impl Site {
     }
 
     pub fn apply(&self, folder: &str) {
-        self.fixture.operate(&["process", "apply", self.fixture.path(folder).to_str().unwrap()]);
+        self.fixture.operate(&["process", "apply", "--yes", self.fixture.path(folder).to_str().unwrap()]);
     }
 
     /// Publishes the process of `init`, with this rule for `shop/pay`.

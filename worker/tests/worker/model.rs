@@ -9,7 +9,7 @@ use crate::fixture::{Fixture, LONG_LEASE_S, assert_contains, download};
 async fn a_model_gets_the_input_files() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
     fixture.write("bindings.yaml", "files: [text]\n");
-    fixture.operate(&["process", "bindings", "job", "--set", fixture.path("bindings.yaml").to_str().unwrap()]);
+    fixture.operate(&["process", "bindings", "job", "--yes", "--set", fixture.path("bindings.yaml").to_str().unwrap()]);
     let file = json!({ "fileName": "a.pdf", "contentType": "application/pdf", "contentBase64": "JVBERi0x" });
     let file = fixture.call("upload", file).await;
     fixture.start("job", file["id"].as_str().unwrap()).await;

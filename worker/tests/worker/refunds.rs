@@ -35,7 +35,7 @@ pub async fn shop(nodes: usize, lease_s: u32, delay_s: &str) -> Fixture {
 fn bind(fixture: &Fixture, bindings: &str) {
     let file = format!("escalations: g_ops\n{}", bindings.replace("g_finance", "g_ops"));
     fixture.write(&format!("{PROCESS}/bindings.yaml"), &file);
-    fixture.operate(&["process", "apply", fixture.path(PROCESS).to_str().unwrap()]);
+    fixture.operate(&["process", "apply", "--yes", fixture.path(PROCESS).to_str().unwrap()]);
 }
 
 pub async fn start(fixture: &Fixture, order: &str, attack: &str) -> String {

@@ -38,7 +38,7 @@ pub struct Apply {
     /// Only show the changes
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask about consequences or weaker rules. Without a terminal, it never asks
+    /// Do not ask about consequences or weaker rules. Without a terminal, weaker rules need it
     #[arg(long)]
     yes: bool,
     /// Fail and change nothing if there are consequences or weaker rules, also in a dry run
@@ -63,7 +63,7 @@ pub struct Bindings {
     /// Only show the changes
     #[arg(long, requires = "change")]
     dry_run: bool,
-    /// Do not ask about consequences or weaker rules. Without a terminal, it never asks
+    /// Do not ask about consequences or weaker rules. Without a terminal, weaker rules need it
     #[arg(long, requires = "change")]
     yes: bool,
 }
@@ -264,9 +264,10 @@ fn refuse_consequences(plans: &[(ApplyRequest, Applied)], json: bool) -> anyhow:
     Err(print_error_body(&ErrorBody { error: ErrorDetails { code: "conflict".to_owned(), message, issues } }, json))
 }
 
-/// Scripts keep working: the owners are told of weaker rules in any case.
+/// Without a terminal, weaker rules fail, and other consequences are only printed afterwards.
 fn ask_first(planned: &Applied, is_sure: bool) -> anyhow::Result<()> {
-    if (planned.weaker.is_empty() && planned.consequences.is_empty()) || is_sure || !is_interactive() {
+    let needs_answer = !planned.weaker.is_empty() || (!planned.consequences.is_empty() && is_interactive());
+    if is_sure || !needs_answer {
         return Ok(());
     }
     for line in planned.changes.iter().chain(&planned.weaker).chain(&planned.consequences) {

@@ -62,7 +62,7 @@ async fn a_held_call_has_each_value_once_and_the_reason_as_a_claim() {
     payout.dev.folder.file("payout/PROCESS.md", &steps.replace("amount: number", declared));
     let bindings = "roles: { finance: g_finance }\nactions: { bank/pay: { approval: ok } }";
     let file = payout.dev.folder.file("payout/bindings.yaml", bindings);
-    payout.dev.says("ops", &format!("process apply {}", file.parent().unwrap().display()), "published version 2");
+    payout.dev.says("ops", &format!("process apply --yes {}", file.parent().unwrap().display()), "published version 2");
     let arguments = json!({ "sql": "DELETE FROM sessions\nWHERE user_id = 7" });
     let inputs =
         json!({ "tool": "bank/pay", "digest": "the-digest", "arguments": arguments, "agent_reason": "It is safe." });

@@ -41,7 +41,7 @@ impl Case {
 
     fn bind(&self, rule: &str) {
         let file = self.dev.folder.file("case/bindings.yaml", &format!("{RULE}{rule}"));
-        self.output(&format!("process apply {}", file.parent().unwrap().display()));
+        self.output(&format!("process apply --yes {}", file.parent().unwrap().display()));
     }
 
     /// Of an operator's command that succeeds.

@@ -42,7 +42,7 @@ async fn get(player: &Player, url: &str) -> String {
 async fn each_door_hides_the_verdict_or_ends_the_sample() {
     let mut player = Player::new().await;
     let file = player.folder.file("bindings.yaml", "blind: { review: 100 }");
-    player.command(&["process", "bindings", "claim", "--set", file.to_str().unwrap()]);
+    player.command(&["process", "bindings", "claim", "--yes", "--set", file.to_str().unwrap()]);
     review(&mut player).await;
     let item = review(&mut player).await;
     let (run, mut doors) = (player.run.clone(), Vec::new());

@@ -113,7 +113,7 @@ try {
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, "PROCESS.md"), PROCESS);
   writeFileSync(join(folder, "bindings.yaml"), BINDINGS);
-  execFileSync(binary, ["process", "apply", folder, "--data", dirname(siteFile)], { stdio: "pipe", timeout: 60_000 });
+  execFileSync(binary, ["process", "apply", "--yes", folder, "--data", dirname(siteFile)], { stdio: "pipe", timeout: 60_000 });
   const [ops, mira] = [await signIn("ops"), await signIn("mira")];
 
   const letter = `Dear Sir or Madam,\n\n${"We pay your invoice today. ".repeat(30)}\nThe end.`;
@@ -176,7 +176,7 @@ try {
   await ops.getByText("You approved").waitFor();
 
   writeFileSync(join(folder, "bindings.yaml"), `${BINDINGS}    limits: { daily: { at_most: 0, per: 1d, allowed_by: nobody } }\n`);
-  execFileSync(binary, ["process", "apply", folder, "--data", dirname(siteFile)], { stdio: "pipe", timeout: 60_000 });
+  execFileSync(binary, ["process", "apply", "--yes", folder, "--data", dirname(siteFile)], { stdio: "pipe", timeout: 60_000 });
   const stopped = await waiting("Litware", [transfer(39600), transfer(100)]);
   await openItem(ops, stopped);
   await approve(ops);

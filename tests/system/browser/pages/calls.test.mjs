@@ -42,7 +42,7 @@ function apply(bindings) {
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, "PROCESS.md"), PROCESS);
   writeFileSync(join(folder, "bindings.yaml"), `roles: { lead: g_ops }\naccess: { owners: [fin@example.com] }\n${bindings}`);
-  execFileSync(binary, ["process", "apply", folder, "--data", dirname(siteFile)], { stdio: "pipe", timeout: 60_000 });
+  execFileSync(binary, ["process", "apply", "--yes", folder, "--data", dirname(siteFile)], { stdio: "pipe", timeout: 60_000 });
 }
 
 /** @type {(payee: string, outcome?: string) => Promise<{ run: string, token: string }>} */

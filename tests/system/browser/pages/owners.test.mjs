@@ -92,7 +92,7 @@ function apply(key, bindings) {
   writeFileSync(join(folder, "PROCESS.md"), `${PROCESS}Ask seven weeks ahead.\n`);
   writeFileSync(join(folder, "bindings.yaml"), bindings);
   const env = { ...process.env, QUORATE_SERVER: site.admin[0], QUORATE_TOKEN: key };
-  return spawnSync(binary, ["process", "apply", folder], { env, encoding: "utf8", timeout: 60_000 });
+  return spawnSync(binary, ["process", "apply", "--yes", folder], { env, encoding: "utf8", timeout: 60_000 });
 }
 
 try {

@@ -41,7 +41,7 @@ steps:
 ---
 `);
     writeFileSync(join(folder, "bindings.yaml"), `roles: { lead: g_ops }\n${bindings}`);
-    execFileSync(this.binary, ["process", "apply", folder, "--data", this.data], { stdio: "pipe", timeout: 60_000 });
+    execFileSync(this.binary, ["process", "apply", "--yes", folder, "--data", this.data], { stdio: "pipe", timeout: 60_000 });
   }
 
   /** @param {string} tool @param {object} fields */

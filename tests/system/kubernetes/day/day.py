@@ -205,7 +205,7 @@ def broken_rule(people: People) -> None:
     bindings = WORK / "agent-calls/bindings.yaml"
     rule = "{ amount: { at: /amount, currency: EUR }, approvals: { approve: { above: { EUR: 10000 } } } }"
     bindings.write_text(re.sub(r'(shop/refund"?:).*', rf"\1 {rule}", bindings.read_text()))
-    shell("quorate process apply agent-calls")
+    shell("quorate process apply agent-calls --yes")
     refund = new_refund()
     ask_claude(refund)
     people.wait_until_paid([refund.order])
