@@ -68,6 +68,13 @@ pub fn private_client(timeout: Duration, authority: Vec<Certificate>) -> Result<
     builder(timeout).tls_certs_only(authority).no_proxy().build()
 }
 
+/// Fails if a variable names no valid proxy, since calls would then go around it. The error lacks the value, which can have a password.
+pub fn check_proxies() -> anyhow::Result<()> {
+    let invalid = "HTTPS_PROXY, HTTP_PROXY and ALL_PROXY must be URLs such as http://proxy.example.com:3128";
+    anyhow::ensure!(Proxies::from_env().are_valid(), invalid);
+    Ok(())
+}
+
 pub(crate) fn uses_proxy(url: &reqwest::Url) -> bool {
     Proxies::from_env().for_url(url).is_some()
 }

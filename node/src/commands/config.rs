@@ -106,6 +106,7 @@ impl Config {
             ConfigCommand::Check(file) => {
                 let config = file.read()?;
                 authenticator(&config.auth)?;
+                quorate_adapters::http_client::check_proxies()?;
                 let data = config.data_dir.display();
                 println!("The settings are valid: data in {data}, public URL {}", config.public_url);
                 Ok(())

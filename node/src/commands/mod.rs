@@ -134,6 +134,12 @@ fn parse_command() -> Command {
 }
 
 async fn run(command: Command) -> anyhow::Result<()> {
+    if matches!(
+        command,
+        Command::Dev(_) | Command::Serve(_) | Command::Backup(_) | Command::Restore(_) | Command::Doctor(_)
+    ) {
+        quorate_adapters::http_client::check_proxies()?;
+    }
     match command {
         Command::Dev(dev) => Box::pin(dev.run()).await,
         Command::Examples(examples) => examples.run(),

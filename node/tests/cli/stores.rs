@@ -142,3 +142,19 @@ async fn s3_trusts_the_certificates_in_aws_ca_bundle() {
     let error = with_bundle(store.folder.0.join("missing.pem"));
     assert!(error.contains("missing.pem (AWS_CA_BUNDLE)"), "{error}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_invalid_proxy_stops_a_node_and_its_commands_before_any_call() {
+    let store = Store::start().await;
+    for name in ["HTTPS_PROXY", "http_proxy", "ALL_PROXY"] {
+        for value in ["http://user:secret@proxy example:3128", "ftp://user:secret@127.0.0.1"] {
+            let mut serve = quorate(&["serve", "--config", "missing.yaml"]);
+            let of_node = binary::status_and_text(&serve.env(name, value).output().unwrap()).2;
+            let of_command = store.list("s3", &[("SSL_CERT_FILE", store.ca.to_str().unwrap()), (name, value)]);
+            for error in [of_node, of_command] {
+                assert!(error.contains("must be URLs such as") && !error.contains("secret"), "{name}={value}: {error}");
+            }
+        }
+    }
+    assert!(store.requests.lock().unwrap().is_empty());
+}

@@ -28,6 +28,10 @@ impl Proxies {
         Self { matcher: Matcher::builder().http(&http).https(&https).no(exceptions).build_lossy(), http, https }
     }
 
+    pub(super) fn are_valid(&self) -> bool {
+        Matcher::builder().http(&self.http).https(&self.https).build_strict().is_ok()
+    }
+
     /// The URL of the proxy. `None`: connect directly.
     pub(super) fn for_url(&self, url: &Url) -> Option<&str> {
         let origin: hyper::Uri = url.origin().ascii_serialization().parse().ok()?;
