@@ -128,8 +128,8 @@ gateway:
 networkPolicy:
   # -- Only the nodes can connect to each other's cluster port. Clients can connect to the port `http`.
   enabled: true
-  # -- Who can connect to the port `admin` and to the metrics of `mcpGateway`, as a list of NetworkPolicyPeer. Default: all pods of the cluster.
-  adminFrom: [{ namespaceSelector: {} }]
+  # -- Who can connect to the port `admin` and to the metrics of `mcpGateway`, as a list of NetworkPolicyPeer. Default: the pods of this namespace. Required with `monitoring.serviceMonitor`.
+  adminFrom: []
 
 monitoring:
   # -- Creates a ServiceMonitor for the Prometheus Operator, and PodMonitors for `workers` and `mcpGateway`.

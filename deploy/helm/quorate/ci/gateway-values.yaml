@@ -28,3 +28,5 @@ mcpGateway:
         nodeSelectorTerms: [{ matchExpressions: [{ key: zone, operator: In, values: [tools] }] }]
   extraVolumes: [{ name: files, persistentVolumeClaim: { claimName: files } }]
   extraVolumeMounts: [{ name: files, mountPath: /files }]
+networkPolicy:
+  adminFrom: [{ podSelector: {} }, { namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } } }]

@@ -2,3 +2,5 @@
 tls: { certManager: true }
 gateway: { enabled: true, host: quorate.example.com, parentRefs: [{ name: public, namespace: gateways }] }
 monitoring: { serviceMonitor: true, alerts: true, labels: { release: prometheus } }
+networkPolicy:
+  adminFrom: [{ podSelector: {} }, { namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } } }]

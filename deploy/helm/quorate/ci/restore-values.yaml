@@ -11,3 +11,5 @@ restore:
 drill: { schedule: "17 3 * * *", cluster: 0b6f4c1e-5f0a-4a57-9d55-3f6d2c7e8a10, maxAge: 2h, size: 30Gi }
 tls: { adminSecret: quorate-admin }
 monitoring: { serviceMonitor: true }
+networkPolicy:
+  adminFrom: [{ podSelector: {} }, { namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } } }]

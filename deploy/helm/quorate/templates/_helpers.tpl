@@ -149,3 +149,11 @@ resources:
 {{- else if (.Values.recover).enabled }}recover
 {{- end }}
 {{- end }}
+
+{{/* Who can connect to the port `admin`. Prometheus usually runs in another namespace, and its alerts would silently end. */}}
+{{- define "quorate.adminFrom" -}}
+{{- if and .Values.monitoring.serviceMonitor (not .Values.networkPolicy.adminFrom) -}}
+{{- fail "monitoring.serviceMonitor needs networkPolicy.adminFrom with the namespace of Prometheus, such as [{podSelector: {}}, {namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]" -}}
+{{- end -}}
+{{- toYaml (.Values.networkPolicy.adminFrom | default (list (dict "podSelector" (dict)))) -}}
+{{- end -}}

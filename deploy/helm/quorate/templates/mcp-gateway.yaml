@@ -192,7 +192,7 @@ spec:
   ingress:
     - ports: [{ port: mcp }]
     - ports: [{ port: metrics }]
-      from: {{- toYaml $.Values.networkPolicy.adminFrom | nindent 8 }}
+      from: {{- include "quorate.adminFrom" $ | nindent 8 }}
 {{- end }}
 {{- if $.Values.monitoring.serviceMonitor }}
 ---

@@ -11,7 +11,7 @@ spec:
   ingress:
     - ports: [{ port: http }]
     - ports: [{ port: admin }]
-      from: {{- toYaml .Values.networkPolicy.adminFrom | nindent 8 }}
+      from: {{- include "quorate.adminFrom" . | nindent 8 }}
     - ports: [{ port: cluster }]
       from:
         - podSelector:
