@@ -1,13 +1,18 @@
 //! Where the worker connects, and where its access tokens come from.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
+use futures_util::future::BoxFuture;
 use oauth2::basic::BasicClient;
-use oauth2::{AuthType, ClientId, ClientSecret, RequestTokenError, TokenResponse as _, TokenUrl};
-use reqwest::{Client, Url};
+use oauth2::{
+    AsyncHttpClient, AuthType, ClientId, ClientSecret, HttpRequest, HttpResponse, RequestTokenError,
+    TokenResponse as _, TokenUrl,
+};
+use reqwest::{Client, StatusCode, Url};
 use serde::Deserialize;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -183,7 +188,7 @@ impl ClientCredentials {
             });
         let request = client.exchange_client_credentials();
         let request = parameters.iter().fold(request, |request, (name, value)| request.add_extra_param(name, value));
-        let http = OAuthHttp { client: &self.http, timeout: REQUEST_TIMEOUT };
+        let http = TokenEndpoint(OAuthHttp { client: &self.http, timeout: REQUEST_TIMEOUT });
         let tokens = request.request_async(&http).await.map_err(|error| match error {
             RequestTokenError::ServerResponse(refusal) => anyhow!(
                 "{}; check the client's id, its secret and --client-auth (clientAuth in mcp.json)",
@@ -198,5 +203,26 @@ impl ClientCredentials {
         })?;
         let lifetime = tokens.expires_in().unwrap_or(DEFAULT_LIFETIME).min(Duration::from_hours(24));
         Ok(CachedToken { token: tokens.access_token().secret().clone(), refresh_at: Instant::now() + lifetime * 3 / 4 })
+    }
+}
+
+/// Names the status of an outage or an error page, which `oauth2` would report as a refusal or as bad JSON.
+struct TokenEndpoint<'a>(OAuthHttp<'a>);
+
+impl<'c> AsyncHttpClient<'c> for TokenEndpoint<'_> {
+    type Error = io::Error;
+    type Future = BoxFuture<'c, io::Result<HttpResponse>>;
+
+    fn call(&'c self, request: HttpRequest) -> Self::Future {
+        let response = self.0.call(request);
+        Box::pin(async move {
+            let response = response.await?;
+            let status = response.status();
+            let is_json = response.body().trim_ascii_start().starts_with(b"{");
+            if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS || !is_json {
+                return Err(io::Error::other(format!("the response has status {status}, and is not one of OAuth")));
+            }
+            Ok(response)
+        })
     }
 }

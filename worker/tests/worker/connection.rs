@@ -96,6 +96,8 @@ async fn expired_tokens_are_replaced() {
         assert_eq!(fixture.accepted(&run).await["by"], client);
     }
     assert_eq!(issuer.issued.load(Ordering::Relaxed), 3);
+    let wrong_url = format!("{} --client-id=basic -- true", options.replace("/token ", "/other "));
+    assert_contains(&fixture.once(&wrong_url).await.unwrap_err(), "status 404");
     assert_contains(
         &fixture.once(&format!("{options} --client-id=form -- true")).await.unwrap_err(),
         "invalid_client; check the client's id, its secret and --client-auth",

@@ -4,7 +4,7 @@ use std::io;
 
 use futures_util::future::BoxFuture;
 use oauth2::{AsyncHttpClient, ErrorResponse, HttpRequest, HttpResponse, RequestTokenError};
-use reqwest::{Client, Response};
+use reqwest::{Client, Response, StatusCode};
 
 use super::rejection::printable;
 use super::root_cause;
@@ -23,8 +23,10 @@ impl<'c> AsyncHttpClient<'c> for OAuthHttp<'_> {
                 read_limited(self.0.execute(request.try_into().map_err(cause)?).await.map_err(cause)?).await?;
             // The library would not name the status of an outage, or of an error page.
             let (status, is_json) = (response.status(), response.body().trim_ascii_start().starts_with(b"{"));
-            if status.is_server_error() || !is_json {
-                return Err(io::Error::other(format!("the response has status {status}, and is not one of OAuth")));
+            if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS || !is_json {
+                let kind =
+                    if status.is_client_error() { io::ErrorKind::PermissionDenied } else { io::ErrorKind::Other };
+                return Err(io::Error::new(kind, format!("the response has status {status}, and is not one of OAuth")));
             }
             Ok(response)
         })
@@ -46,6 +48,11 @@ pub async fn read_limited(mut response: Response) -> io::Result<HttpResponse> {
 
 fn cause(error: reqwest::Error) -> io::Error {
     io::Error::other(root_cause(&error.without_url()))
+}
+
+/// Whether the issuer has answered a grant, and is not just down.
+pub fn is_refusal(error: &RequestTokenError<io::Error, impl ErrorResponse>) -> bool {
+    !matches!(error, RequestTokenError::Request(cause) if cause.kind() != io::ErrorKind::PermissionDenied)
 }
 
 /// Why a grant has failed, on one line. It has neither the `secret` of the request nor a token of the response.

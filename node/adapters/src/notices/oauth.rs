@@ -3,15 +3,12 @@
 use std::time::Duration;
 
 use oauth2::basic::BasicClient;
-use oauth2::{
-    AuthType, ClientId, ClientSecret, EndpointNotSet, EndpointSet, RequestTokenError, Scope, TokenResponse as _,
-    TokenUrl,
-};
+use oauth2::{AuthType, ClientId, ClientSecret, EndpointNotSet, EndpointSet, Scope, TokenResponse as _, TokenUrl};
 use tokio::time::Instant;
 
 use super::smtp::LoginError;
 use crate::http_client::client;
-use crate::http_client::oauth::{OAuthHttp, explain};
+use crate::http_client::oauth::{OAuthHttp, explain, is_refusal};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// A token is renewed this long before it expires.
@@ -44,7 +41,7 @@ impl OAuthClient {
         let request = self.client.exchange_client_credentials().add_scope(self.scope.clone());
         let tokens = request.request_async(&OAuthHttp(&self.http)).await.map_err(|error| LoginError {
             reason: format!("no token from oauth.token_url: {}", explain(&error, Some(&self.secret))),
-            is_refusal: !matches!(error, RequestTokenError::Request(_)),
+            is_refusal: is_refusal(&error),
         })?;
         let lifetime = tokens.expires_in().unwrap_or_default().min(LIFETIME_MAX).saturating_sub(MARGIN);
         Ok(Token { text: tokens.access_token().secret().clone(), renew_at: Instant::now() + lifetime })

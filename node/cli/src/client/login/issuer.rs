@@ -119,6 +119,11 @@ impl Issuer {
             {
                 bail!("nobody has entered the code in time; try again")
             }
+            Err(RequestTokenError::ServerResponse(refusal))
+                if *refusal.error() == DeviceCodeErrorResponseType::AccessDenied =>
+            {
+                bail!("the sign-in was refused in the browser")
+            }
             Err(error) => bail!("the token issuer has refused: {}", explain(&error, Some(code.device_code().secret()))),
         };
         let refresh = tokens.refresh_token.as_ref().map(|token| Refresh {
