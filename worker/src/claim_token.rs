@@ -61,7 +61,10 @@ impl<'a> ClaimToken<'a> {
     pub async fn renewing<T>(&self, work: impl Future<Output = T>, progress: impl Fn() -> Option<String>) -> T {
         let renew = async {
             loop {
-                self.keep_renewing(&progress).await;
+                // After any other failure, the work may still claim the step again.
+                if self.keep_renewing(&progress).await.has_issue("run_ended") {
+                    return std::future::pending().await;
+                }
                 sleep(FAILURE_PAUSE).await;
             }
         };

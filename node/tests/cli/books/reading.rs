@@ -23,6 +23,7 @@ fn the_encoding_is_marked_or_named_and_never_guessed() {
     for (file, options) in [
         (&*windows, &["--encoding=windows-1252"][..]),
         (&utf16(text), &["--encoding=utf-16le"]),
+        (format!("{text}\0\0\0").as_bytes(), &[]),
         (&utf16(&format!("\u{feff}{text}")), &[]),
         (format!("\u{feff}{text}").as_bytes(), &["--encoding=windows-1252"]),
     ] {

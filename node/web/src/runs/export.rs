@@ -215,7 +215,8 @@ impl CsvTable {
             line.insert(first.len() + position, cell);
         }
         let commas = (first.len() + self.columns.len()).saturating_sub(1);
-        self.bytes += commas + line.values().map(String::len).sum::<usize>();
+        // CSV doubles each quote.
+        self.bytes += commas + line.values().map(|cell| cell.len() + cell.matches('"').count()).sum::<usize>();
         self.lines.push(line);
         if self.lines.len() > RUNS_MAX {
             return Err(too_large(&format!("have more than {RUNS_MAX} runs")));
@@ -247,5 +248,6 @@ mod tests {
         assert_eq!(accepted(&|_| (String::new(), String::new())), RUNS_MAX);
         assert_eq!(accepted(&|n| (n.to_string(), String::new())), COLUMNS_MAX);
         assert_eq!(accepted(&|_| (String::new(), "x".repeat(BYTES_MAX / 4))), 4);
+        assert_eq!(accepted(&|_| (String::new(), "\"".repeat(BYTES_MAX / 4))), 2);
     }
 }
