@@ -10,6 +10,10 @@ public_url: http://127.0.0.1:8080
 #tls: { certificate: /etc/quorate/web.pem, key: /etc/quorate/web.key }
 #admin_listen: 127.0.0.1:8081
 
+# Choose one: an encrypted backup with BACKUP_KEY in /etc/quorate/environment, or none. See docs/operators/backup.md.
+#backup: { url: file:///mnt/quorate/backup, key_env: BACKUP_KEY }
+#backup: none
+
 # Who may call. Replace this example by your own issuer of access tokens: until then, nobody can sign in.
 # See docs/operators/identities.md.
 operator_group: operators

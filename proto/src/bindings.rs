@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::Object;
+use agentprocess::{Assignee, Step, StepKind};
 use serde::{Deserialize, Serialize};
 
+use crate::Caller;
 use crate::controls::{Controls, InvolvedPeople};
 use crate::inbound::{InboundModes, InboundOptions, Scheme};
 pub use crate::principal::Principal;
@@ -23,6 +25,21 @@ pub struct Bindings {
     /// The schedules by name, like the webhooks.
     pub schedules: BTreeMap<String, Schedule>,
     pub inbound: BTreeMap<String, InboundWebhook>,
+}
+
+impl Bindings {
+    /// Gives each event that has inbound webhooks and no named senders to these webhooks alone.
+    pub fn reserve_events_for_webhooks(&mut self, process: &str) {
+        let mut senders = BTreeMap::<String, BTreeSet<Principal>>::new();
+        for (webhook, InboundWebhook { action, .. }) in &self.inbound {
+            if let InboundAction::EventByKey { name, .. } | InboundAction::EventByRun { name, .. } = action {
+                let sender = Principal::Agent(Caller::trigger("", process, webhook).id);
+                senders.entry(name.clone()).or_default().insert(sender);
+            }
+        }
+        senders.append(&mut self.rules.controls.senders);
+        self.rules.controls.senders = senders;
+    }
 }
 
 /// The part of the bindings that shards apply.
@@ -49,6 +66,26 @@ impl RunRules {
         self.key.iter().flat_map(|key| key.split(KEY_SEPARATOR))
     }
 
+    /// Whether the process can cause tool calls. Such a process is closed until its owner opens it (ACCESS, FOUR-EYES).
+    pub fn has_calls(&self) -> bool {
+        !self.controls.tools.is_empty()
+    }
+
+    /// Whether `four_eyes` has an entry for this step that excludes nobody.
+    pub fn excludes_nobody(&self, step: &str) -> bool {
+        self.four_eyes.contains_key(step) && self.four_eyes_rule(step).is_empty()
+    }
+
+    /// The steps whose entries in `four_eyes` exclude somebody.
+    pub fn steps_with_four_eyes(&self) -> impl Iterator<Item = &str> {
+        self.four_eyes.keys().map(String::as_str).filter(|step| !self.excludes_nobody(step))
+    }
+
+    /// Whether live runs exclude their requester from this step, even if no rule names her.
+    pub fn excludes_requester_by_default(&self, step: &Step) -> bool {
+        self.has_calls() && is_approval_of_others(step) && !self.excludes_nobody(&step.id)
+    }
+
     /// Adds the exclusions that approval tiers imply to those of `four_eyes`.
     #[must_use]
     pub fn with_tier_exclusions(mut self) -> Self {
@@ -73,6 +110,11 @@ impl RunRules {
             people_in: Vec::from_iter(people_in),
         }
     }
+}
+
+/// Whether a step is an approval that does not go to the requester herself.
+pub fn is_approval_of_others(step: &Step) -> bool {
+    matches!(step.kind, StepKind::Approve { .. }) && step.person() != Some(&Assignee::Initiator)
 }
 
 /// The stored form of `RunRules`. Without controls, its bytes are those of feature level 3.
@@ -285,6 +327,12 @@ pub struct Access {
 }
 
 impl Access {
+    /// The agent steps of a version that have no entry in `agents`.
+    pub fn steps_without_agents<'a>(&self, steps: &'a [Step]) -> Vec<&'a str> {
+        let ids = steps.iter().filter(|step| matches!(step.kind, StepKind::Agent(_))).map(|step| step.id.as_str());
+        ids.filter(|id| !self.agents.contains_key(*id) && !self.agents.contains_key("*")).collect()
+    }
+
     pub fn principals(&self) -> impl Iterator<Item = &Principal> {
         self.starters.iter().chain(&self.readers).chain(self.agents.values()).chain([&self.owners]).flatten()
     }

@@ -237,6 +237,10 @@ pub enum StuckList {
     UnsettledCalls {
         process: Option<String>,
     },
+    /// All steps of a process that are ready for agents.
+    Ready {
+        process: String,
+    },
 }
 
 /// A row of `list_runs`.

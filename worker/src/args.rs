@@ -173,7 +173,7 @@ pub(crate) struct ModelArgs {
     /// JSON file whose `mcpServers` provide the tools of the model, of a script's `quorate call`, of workflows, and of actions
     #[arg(long, value_name = "FILE")]
     pub mcp_config: Option<PathBuf>,
-    /// Use only this MCP tool in live runs; `*` matches any text; repeat it for several
+    /// Use only this MCP tool in live runs, also if it writes and the process has no rules; `*` matches any text; repeat it for several
     #[arg(long, value_name = "SERVER/TOOL", requires = "mcp_config")]
     pub tool: Vec<String>,
     /// Tool that the model, the script or a workflow may also call in test runs; repeat it for several

@@ -20,7 +20,7 @@ imagePullSecrets: []
 # -- Replaces `RELEASE-quorate` in the names of all objects.
 fullnameOverride: ""
 
-# -- [Settings of the server](../../../docs/operators/settings.md), merged into those of the chart. Callers need `auth`, and people
+# -- [Settings of the server](../../../docs/operators/settings.md), merged into those of the chart. [`backup`](../../../docs/operators/backup.md#set-it-up) is required, and can be `none`. Callers need `auth`, and people
 # need [`sign_in`](../../../docs/operators/kubernetes.md#install) in its issuer to open the inbox. They are stored in a Secret. Changed settings restart one pod after another.
 settings: {}
 
@@ -174,7 +174,7 @@ mcpGateway:
   publicUrl: ""
   # -- Secret with `tls.crt` and `tls.key`. Default: plain HTTP.
   tlsSecret: ""
-  # -- More options of `quorate gateway`, such as `[--max-held=10]`.
+  # -- More options of `quorate gateway`, such as `[--process=order-refund]` for each process whose steps get its tools.
   args: []
   # -- The variables that `mcp.json` names, in the form of `env`.
   env: []

@@ -2,6 +2,7 @@
 
 pub mod archive;
 pub mod blocking;
+pub mod clock;
 mod cloud_stores;
 pub mod connections;
 pub mod data_folder;

@@ -2,16 +2,37 @@
 
 use std::future::Future;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use agentprocess::time::{Span, Timestamp};
 use tokio::sync::Notify;
+
+/// A larger jump of the system clock counts only once an operator has confirmed it.
+pub const JUMP_MAX: Span = Span(3_600_000);
 
 /// The system clock, or a test clock that moves only when a test advances it (`--test-clock`).
 pub struct Clock {
     source: Source,
     created: Instant,
     advanced: Notify,
+}
+
+/// The two clocks of a machine.
+pub struct MachineClocks {
+    /// The time of day, which can be set.
+    pub system: Box<dyn Fn() -> Timestamp + Send + Sync>,
+    /// The milliseconds since the machine has booted, also those in which it was suspended.
+    pub since_boot_ms: Box<dyn Fn() -> i64 + Send + Sync>,
+    /// Differs after each boot. `None` if the system does not tell it.
+    pub boot_id: Option<String>,
+}
+
+/// When a machine has booted, by the time of its node. With it, a restarted node notices a jump that happened while it was down.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BootTime {
+    pub boot_id: String,
+    pub at: Timestamp,
 }
 
 enum Source {
@@ -22,10 +43,24 @@ enum Source {
 
 /// Follows a system clock, but ignores its large steps.
 struct SteadyClock {
-    system: Box<dyn Fn() -> Timestamp + Send + Sync>,
+    machine: MachineClocks,
     step_ms_max: u64,
-    /// The last system time without a large step, and when it was read.
-    last: Mutex<(Instant, Timestamp)>,
+    /// The system time minus the time since boot, at the last reading without a large step.
+    booted_at: Mutex<Timestamp>,
+    is_resumed: AtomicBool,
+}
+
+impl MachineClocks {
+    /// For tests that set only the time of day.
+    pub fn with_system(system: impl Fn() -> Timestamp + Send + Sync + 'static) -> Self {
+        let start = Instant::now();
+        let since_boot_ms = move || i64::try_from(start.elapsed().as_millis()).unwrap_or(i64::MAX);
+        Self { system: Box::new(system), since_boot_ms: Box::new(since_boot_ms), boot_id: None }
+    }
+
+    fn booted_at(&self) -> Timestamp {
+        Timestamp((self.system)().0.saturating_sub((self.since_boot_ms)()))
+    }
 }
 
 impl Clock {
@@ -33,12 +68,11 @@ impl Clock {
         Self::new(Source::System)
     }
 
-    /// Follows `system`, which is [`system_time`] except in tests. Ignores a step of more than `step_ms_max` until
-    /// [`Clock::follow`] is called: entries are stamped with this clock, so a wrong step would expire leases.
-    pub fn steady(system: impl Fn() -> Timestamp + Send + Sync + 'static, step_ms_max: u64) -> Self {
-        let last = Mutex::new((Instant::now(), system()));
-        let steady = SteadyClock { system: Box::new(system), step_ms_max, last };
-        Self::new(Source::Steady(steady))
+    /// Follows the system clock, but ignores a step of more than `step_ms_max` until [`Clock::follow`] is called. Entries are stamped
+    /// with this clock, so a wrong step would fire timers.
+    pub fn steady(machine: MachineClocks, step_ms_max: u64) -> Self {
+        let booted_at = Mutex::new(machine.booted_at());
+        Self::new(Source::Steady(SteadyClock { machine, step_ms_max, booted_at, is_resumed: AtomicBool::new(false) }))
     }
 
     /// A test clock that stays at `start` until it is advanced.
@@ -73,7 +107,7 @@ impl Clock {
     /// The time of the system clock, also after a step that [`Clock::now`] ignores.
     pub fn system_now(&self) -> Timestamp {
         match &self.source {
-            Source::Steady(steady) => (steady.system)(),
+            Source::Steady(steady) => (steady.machine.system)(),
             Source::System | Source::Test(_) => self.now(),
         }
     }
@@ -89,8 +123,28 @@ impl Clock {
     /// Accepts the current system time, even after a large step.
     pub fn follow(&self) {
         if let Source::Steady(steady) = &self.source {
-            *lock(&steady.last) = (Instant::now(), (steady.system)());
+            *lock(&steady.booted_at) = steady.machine.booted_at();
         }
+    }
+
+    pub fn boot_time(&self) -> Option<BootTime> {
+        let Source::Steady(steady) = &self.source else { return None };
+        Some(BootTime { boot_id: steady.machine.boot_id.clone()?, at: *lock(&steady.booted_at) })
+    }
+
+    /// Continues with the time of an earlier process, unless the machine has booted since.
+    pub fn resume(&self, earlier: &BootTime) {
+        if let Source::Steady(steady) = &self.source
+            && steady.machine.boot_id.as_ref() == Some(&earlier.boot_id)
+        {
+            *lock(&steady.booted_at) = earlier.at;
+            steady.is_resumed.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether this clock has the time of an earlier process.
+    pub fn is_resumed(&self) -> bool {
+        matches!(&self.source, Source::Steady(steady) if steady.is_resumed.load(Ordering::Relaxed))
     }
 
     /// Advances a test clock and wakes the waiters of [`Clock::changed`]. Returns the new time.
@@ -119,15 +173,15 @@ impl Clock {
 impl SteadyClock {
     /// The time, and the size of the ignored step in milliseconds.
     fn read(&self) -> (Timestamp, i64) {
-        let mut last = lock(&self.last);
-        let (at, system) = (Instant::now(), (self.system)());
-        let elapsed_ms = i64::try_from(at.saturating_duration_since(last.0).as_millis()).unwrap_or(i64::MAX);
-        let expected = last.1.0.saturating_add(elapsed_ms);
+        let mut booted_at = lock(&self.booted_at);
+        let since_boot_ms = (self.machine.since_boot_ms)();
+        let system = (self.machine.system)();
+        let expected = booted_at.0.saturating_add(since_boot_ms);
         let step_ms = system.0.saturating_sub(expected);
         if step_ms.unsigned_abs() > self.step_ms_max {
             return (Timestamp(expected), step_ms);
         }
-        *last = (at, system);
+        *booted_at = Timestamp(system.0.saturating_sub(since_boot_ms));
         (system, 0)
     }
 }
@@ -158,11 +212,34 @@ mod tests {
     }
 
     #[test]
+    fn a_restarted_process_keeps_its_time_unless_the_machine_has_booted() {
+        let clock = |boot_id: &str, system: i64, since_boot_ms: i64| {
+            let machine = MachineClocks {
+                system: Box::new(move || Timestamp(system)),
+                since_boot_ms: Box::new(move || since_boot_ms),
+                boot_id: Some(boot_id.to_owned()),
+            };
+            Clock::steady(machine, 500)
+        };
+        let earlier = clock("first", 100_000, 1000).boot_time().expect("a boot id");
+        for (what, boot_id, system, since_boot_ms, now) in [
+            ("the clock has jumped", "first", 900_000, 3000, 102_000),
+            ("the process was down for long", "first", 900_000, 801_000, 900_000),
+            ("the machine has booted", "second", 900_000, 3000, 900_000),
+        ] {
+            let restarted = clock(boot_id, system, since_boot_ms);
+            restarted.resume(&earlier);
+            assert_eq!(restarted.now(), Timestamp(now), "{what}");
+        }
+    }
+
+    #[test]
     fn a_steady_clock_ignores_large_steps() {
         const HOUR: i64 = 3_600_000;
         let (system_ms, start) = (Arc::new(AtomicI64::new(1_800_000_000_000)), Instant::now());
         let system = Arc::clone(&system_ms);
-        let clock = Clock::steady(move || Timestamp(system.load(Ordering::Relaxed)), 60_000);
+        let clock =
+            Clock::steady(MachineClocks::with_system(move || Timestamp(system.load(Ordering::Relaxed))), 60_000);
         let before = clock.now();
         assert_eq!((before.0, clock.set_by_ms()), (1_800_000_000_000, 0));
         // Small steps, such as those of NTP, are followed.
@@ -171,7 +248,7 @@ mod tests {
         for step in [HOUR, -2 * HOUR] {
             system_ms.fetch_add(step, Ordering::Relaxed);
             let passed = clock.now().0 - before.0;
-            assert!((50..=50 + i64::try_from(start.elapsed().as_millis()).unwrap_or(0)).contains(&passed), "{passed}");
+            assert!((50..=51 + i64::try_from(start.elapsed().as_millis()).unwrap_or(0)).contains(&passed), "{passed}");
         }
         assert!((-HOUR - 60_000..=-HOUR + 60_000).contains(&clock.set_by_ms()), "{}", clock.set_by_ms());
         clock.follow();

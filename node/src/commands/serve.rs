@@ -10,13 +10,14 @@ use futures_util::future::OptionFuture;
 use object_store::ObjectStore;
 use quorate_adapters::archive::Archive;
 use quorate_adapters::blocking::poll;
+use quorate_adapters::clock::machine_clocks;
 use quorate_adapters::data_folder::DataFolder;
 use quorate_adapters::object_storage::{self, Uploads};
 use quorate_adapters::stateful_set::StatefulSet;
 use quorate_adapters::telemetry::{self, TraceMetrics};
 use quorate_cluster::cluster::bootstrap::BootstrapSettings;
 use quorate_cluster::peers::ClusterSecret;
-use quorate_env::clock::{Clock, system_time};
+use quorate_env::clock::Clock;
 use quorate_env::live::Live;
 use quorate_http::diagnostics::Diagnostics;
 use quorate_model::settings::ConfigError;
@@ -186,11 +187,7 @@ async fn options(config: Config, cluster: Option<ClusterOptions>, live: Live<Liv
     settings.url_ttl = seconds(config.file_url_ttl_s);
     settings.operators = config.operator_group;
     settings.checks = config.evaluator.map_or_default(|config| config.settings());
-    // A single node has no peers that could confirm a step of its clock, so it follows the system clock.
-    let clock = match cluster {
-        Some(_) => Clock::steady(system_time, config.watch.clock_skew_ms_max),
-        None => Clock::system(),
-    };
+    let clock = Clock::steady(machine_clocks(), config.watch.clock_skew_ms_max);
     Ok(Options {
         data: config.data_dir,
         shards: config.shards,

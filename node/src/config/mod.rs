@@ -28,7 +28,7 @@ use quorate_service::operations::OperatedBy;
 use serde::Deserialize;
 use serde_json::Value;
 
-pub use backup::BackupConfig;
+pub use backup::{BackupConfig, NONE};
 pub use changes::need_restart;
 pub use cluster::{ClusterConfig, REPLICATION_FACTOR, UPGRADE_AFTER_S, validate_zone};
 pub use compared::compared_settings;
@@ -104,7 +104,7 @@ pub struct Config {
     pub notices: NoticesConfig,
     /// `None`: no process with a check can be published.
     pub evaluator: Option<EvaluatorConfig>,
-    /// `None`: no backup.
+    /// Required. `none` says that there is no backup.
     pub backup: Option<BackupConfig>,
     pub log: Log,
     pub tracing: Tracing,
@@ -250,6 +250,7 @@ impl Config {
         };
         environment::apply(&mut settings, environment, &mut loaded);
         loaded.settings.clone_from(&settings);
+        loaded.errors.extend(backup::take_choice(&mut settings));
         let (config, parse_errors) = parse::parse::<Config>(settings);
         if let Some(config) = config {
             // A setting that did not parse has a placeholder value, which is not worth an error of its own.

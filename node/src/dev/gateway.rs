@@ -36,6 +36,9 @@ pub(super) struct DevGatewayArgs {
     /// Apply the process in this folder, and let the gateway use it for pending calls. `quorate gateway init` writes such a folder
     #[arg(long, value_name = "FOLDER", requires = "gateway")]
     hold: Option<PathBuf>,
+    /// Let the gateway give tools to the steps of this process; repeat it for several
+    #[arg(long, value_name = "NAME", requires = "gateway")]
+    process: Vec<String>,
     /// Address of the gateway [default: 127.0.0.1:8090, or any free port if --listen has port 0]
     #[arg(long, value_name = "ADDRESS", requires = "gateway")]
     gateway_listen: Option<SocketAddr>,
@@ -82,6 +85,7 @@ impl DevGatewayArgs {
 
         let mut options = vec![option("--mcp-config", mcp_config), option("--token-file", &key_file)];
         options.extend(nodes.iter().map(|node| option("--server", &node.mcp_url)));
+        options.extend(self.process.iter().map(|process| option("--process", process)));
         if let Some(folder) = &self.hold {
             let applied = Box::pin(Apply::one_folder(&operator, folder)).await;
             let hint = || format!("cannot use --hold {} (quorate gateway init writes such a folder)", folder.display());

@@ -26,7 +26,7 @@ use quorate_adapters::http_client::client;
 use quorate_adapters::outbox::{Destination, Receivers, Webhook};
 use quorate_cli::client::dev_file::DEFAULT_DATA;
 use quorate_cluster::cluster::fitness::HealthLimits;
-use quorate_env::clock::{Clock, system_time};
+use quorate_env::clock::{Clock, MachineClocks, system_time};
 use quorate_http::auth::dev::{DevIssuer, OPERATOR_GROUP};
 use quorate_http::diagnostics::Diagnostics;
 use quorate_http::http::guard::Guard;
@@ -82,6 +82,9 @@ pub(crate) struct Dev {
     /// Make the clock of one node wrong by some milliseconds
     #[arg(long, value_name = "NODE=MS", hide = true, value_parser = parse_clock_skew, conflicts_with = "test_clock")]
     test_clock_skew: Option<(u16, i64)>,
+    /// Keep the feature level of older data for a day, as `quorate serve` does
+    #[arg(long, hide = true)]
+    test_keep_level: bool,
     /// Count no runs for the analytics in the background, to measure what that costs
     #[arg(long, hide = true)]
     test_no_counting: bool,
@@ -119,7 +122,7 @@ impl Dev {
         for (number, cluster) in (0..).zip(cluster::options(self.nodes, self.shards.unwrap_or(1)).await?) {
             let skewed = self.test_clock_skew.filter(|(node, _)| *node == number + 1).map(|(_, ms)| {
                 let system = move || Timestamp(system_time().0.saturating_add(ms));
-                Arc::new(Clock::steady(system, HealthLimits::default().clock_skew_ms_max))
+                Arc::new(Clock::steady(MachineClocks::with_system(system), HealthLimits::default().clock_skew_ms_max))
             });
             let options = self.options(number, cluster, skewed.as_ref().unwrap_or(&clock), &issuer)?;
             let diagnostics = Diagnostics::new(&serde_json::Value::Null, log.clone());
@@ -329,7 +332,7 @@ impl Dev {
             backup: None,
             health_limits: HealthLimits::default(),
             fair_sharing: FairSharing::default(),
-            upgrade_after: Span(0),
+            upgrade_after: Span(if self.test_keep_level { crate::config::UPGRADE_AFTER_S * 1000 } else { 0 }),
             diagnostics: Diagnostics::default(),
             dev_people: devfile::people(issuer, self.sample || self.data.join(SAMPLE_MARK).exists())?,
             trace_metrics: None,

@@ -72,7 +72,8 @@ impl Web {
     ) -> Result<Vec<HeaderValue>, PageError> {
         let ttl = if issuer.is_some() { TTL } else { DEV_TTL };
         let groups = caller.groups.len();
-        let session = Session { caller, expires: self.now().plus(ttl), issuer };
+        let start = self.sessions_ended(&caller).map_or(self.now(), |ended| self.now().max(ended.plus(Span(1))));
+        let session = Session { caller, expires: start.plus(ttl), issuer };
         let text = self.api.sign_session(&session).await?;
         self.remember(&session.caller);
         if text.len() > PARTS_MAX * PART_BYTES {
@@ -130,10 +131,15 @@ impl Web {
         }))
     }
 
-    /// Whether an operator has ended the session. It reads this node's copy of the catalog, so that pages need no leader for it.
+    /// Reads this node's copy of the catalog, so that pages need no leader for it.
+    fn sessions_ended(&self, caller: &Caller) -> Option<Timestamp> {
+        let catalog = self.api.groups().local_state(GroupId::Catalog).ok()?;
+        sessions_ended(&catalog, &caller.org, &caller.id).ok()?
+    }
+
+    /// Whether the person has signed out since the session began, or an operator has signed her out.
     fn was_ended(&self, Session { caller, expires, issuer }: &Session) -> bool {
-        let catalog = self.api.groups().local_state(GroupId::Catalog).ok();
-        let ended = catalog.and_then(|catalog| sessions_ended(&catalog, &caller.org, &caller.id).ok()?);
+        let ended = self.sessions_ended(caller);
         ended.is_some_and(|ended| *expires <= ended.plus(if issuer.is_some() { TTL } else { DEV_TTL }))
     }
 

@@ -212,7 +212,15 @@ struct SignedOut {
 async fn sign_out(State(web): State<Arc<Web>>, headers: HeaderMap) -> Result<Response, PageError> {
     let mut cookies = web.end_session();
     cookies.push(web.set_cookie_at("/sign-out", ID_COOKIE, "", 0));
-    let issuer = web.session(&headers).await?.and_then(|session| session.issuer);
+    let session = web.session(&headers).await?;
+    if let Some(session) = &session
+        && web.api.sign_out(&session.caller).await.is_err()
+    {
+        let message =
+            "This browser is signed out, but the server could not end your session. Sign in and out again later.";
+        return Ok(with_cookies(PageError::refused("conflict", message).into_response(), cookies));
+    }
+    let issuer = session.and_then(|session| session.issuer);
     let id_token = cookie(&headers, ID_COOKIE).filter(|token| !token.is_empty());
     let url = match &issuer {
         Some(issuer) => {

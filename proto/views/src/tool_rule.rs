@@ -37,3 +37,12 @@ pub struct ToolRuleView {
     pub key_argument: Option<String>,
     pub announce: Option<bool>,
 }
+
+impl ToolRuleView {
+    /// Whether the calls have an amount, and nothing tells a payment from a refusal in their answers.
+    pub fn pays_without_success(&self) -> bool {
+        let mut shown = self.show.json().and_then(Value::as_object).into_iter().flat_map(Object::iter);
+        let shows_money = shown.any(|(_, show)| show.as_object().is_some_and(|show| show.get("currency").is_some()));
+        (self.amount.is_present() || shows_money) && !self.success.is_present()
+    }
+}

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use agentprocess::hex;
 use agentprocess::time::{Span, Timestamp};
-use quorate_proto::bindings::{Bindings, InstallRules};
+use quorate_proto::bindings::{Access, Bindings, InstallRules};
 use quorate_proto::catalog::{DraftBindings, SetBindings};
 use quorate_proto::codec;
 use serde::de::DeserializeOwned;
@@ -95,6 +95,16 @@ pub fn all(store: &dyn Read) -> Result<Vec<(String, String, BindingsRow)>, Fatal
 pub fn of_org(store: &dyn Read, org: &str) -> Result<Vec<(String, BindingsRow)>, Fatal> {
     let rows = scan(store, keys::processes(Tag::Bindings, org, None))?;
     Ok(rows.into_iter().map(|(_, process, row)| (process, row)).collect())
+}
+
+/// The agent steps of the latest version that no agent may work on, since the runs are restricted and the steps have no entry.
+/// No file is accepted like that, but an upgrade restricts stored bindings.
+pub fn steps_without_agents(store: &dyn Read, org: &str, process: &str, access: &Access) -> Result<Vec<String>, Fatal> {
+    if access.readers.is_none() || access.agents.contains_key("*") {
+        return Ok(Vec::new());
+    }
+    let steps = read::versions(store, org, process, None, 1)?.pop().map_or_default(|latest| latest.process.steps);
+    Ok(access.steps_without_agents(&steps).into_iter().map(str::to_owned).collect())
 }
 
 /// Rises whenever any bindings change. An idle job reads only this.

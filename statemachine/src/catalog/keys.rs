@@ -115,7 +115,7 @@ rows! {
     b'B' Bindings(org: text, process: text),
     /// `Proposal`.
     b'O' Proposal(org: text, process: text),
-    /// When an operator last ended the sessions of a person (`Timestamp`).
+    /// When the sessions of a person were last ended (`Timestamp`).
     b'E' SessionsEnded(org: text, id: text),
     /// How often any bindings have changed (`u64`).
     b'b' BindingsChanges,

@@ -2,7 +2,7 @@
 //!
 //! Names stay longer than the people who get notices: a record is read years after its approver has left.
 
-use agentprocess::time::Timestamp;
+use agentprocess::time::{Span, Timestamp};
 use quorate_proto::catalog::{AuditNote, CatalogReply};
 use quorate_proto::{Assigned, codec};
 use serde::{Deserialize, Serialize};
@@ -74,13 +74,20 @@ pub fn label(store: &dyn Read, org: &str, who: &str) -> Result<Option<String>, F
     }))
 }
 
-/// When an operator last ended the sessions of a person.
+/// When a person last signed out, or an operator ended her sessions.
 pub fn sessions_ended(store: &dyn Read, org: &str, id: &str) -> Result<Option<Timestamp>, Fatal> {
     row(store, &Key::SessionsEnded(org, id))
 }
 
 pub(super) fn end_sessions(command: ProcessCommand, id: &str) -> Result<CommandResult, Fatal> {
-    command.store.put(Key::SessionsEnded(command.org, id).encode(), codec::encode(&command.at));
+    let mut at = command.at;
+    // A new session starts after the previous end, even if the clock has not moved.
+    if let Some(previous) = sessions_ended(command.store, command.org, id)?
+        && crate::replay::SIGN_OUTS.applies(command.store)?
+    {
+        at = at.max(previous.plus(Span(1)));
+    }
+    command.store.put(Key::SessionsEnded(command.org, id).encode(), codec::encode(&at));
     let note = AuditNote { what: "sessions_ended".to_owned(), run: None, details: vec![format!("person: {id}")] };
     command.add_audit_row(AuditAction::Noted(note))?;
     Ok(Ok(CatalogReply::Done))

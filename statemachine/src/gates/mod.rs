@@ -135,6 +135,17 @@ pub fn following(
     (0..found.len()).filter(|step| found[*step]).collect()
 }
 
+/// Whether a run of an older version can avoid one of these steps of the latest: it lacks the step, or has a route around it.
+pub fn avoids_any<'a>(steps: impl IntoIterator<Item = &'a str>, latest: &Process, older: &Process) -> bool {
+    steps.into_iter().any(|id| {
+        let Some(step) = latest.step_index(id) else { return false };
+        let Some(former) = older.step_index(id) else { return true };
+        let free = following(latest, [0], Some(step));
+        let reached = following(older, [0], Some(former)).into_iter();
+        reached.filter_map(|step| latest.step_index(&older.steps[step].id)).any(|step| !free.contains(&step))
+    })
+}
+
 /// Returns for each of `count` steps whether `edges` lead to it from one of `starts`, without passing `without`.
 fn reachable<E: AsRef<[StepIndex]>>(
     count: usize,

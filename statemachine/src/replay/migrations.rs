@@ -2,7 +2,9 @@
 
 use quorate_proto::{FeatureLevels, GroupId, codec};
 
-use super::{NOTIFICATION_DIGESTS, OUTCOMES, RECOUNTS, Rule, SEARCH_TERMS, backfill, reindex};
+use super::{
+    CLOSED_BINDINGS, NOTIFICATION_DIGESTS, OUTCOMES, RECOUNTS, Rule, SEARCH_TERMS, backfill, level_7, reindex,
+};
 use crate::catalog;
 use crate::shard::keys::Key;
 use crate::shard::limits::recount;
@@ -14,8 +16,12 @@ const TOOL_RULES_LEVEL: u32 = 4;
 
 /// Raises the catalog to the level of an entry. The first entry sets the level of a new cluster.
 pub fn raise_catalog(store: &mut dyn Store, level: u32) -> Result<(), Fatal> {
-    if level > catalog::read::feature_level(store)? {
+    let before = catalog::read::feature_level(store)?;
+    if level > before {
         store.put(catalog::keys::Key::FeatureLevel.encode(), codec::encode(&level));
+        if before < CLOSED_BINDINGS.level && CLOSED_BINDINGS.level <= level {
+            level_7::close_bindings(store)?;
+        }
     }
     Ok(())
 }

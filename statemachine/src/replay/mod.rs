@@ -11,6 +11,7 @@
 pub mod backfill;
 pub(crate) mod level_4;
 pub(crate) mod level_6;
+mod level_7;
 mod migrations;
 mod old_calls;
 pub mod questions;

@@ -131,3 +131,14 @@ pub const CORRECTIONS_CHECKED_BY_NODE: Rule = Rule::of_shards(7);
 pub const CORRECTORS_EXCLUDED: Rule = Rule::of_shards(7);
 /// The renewal of an approval needs the rights of that approval.
 pub const FOUR_EYES_FOR_RENEWALS: Rule = Rule::of_shards(7);
+
+/// Bindings with calls, webhooks for events or four eyes have closed defaults. [`level_7`](super::level_7) gives them to older ones.
+pub const CLOSED_BINDINGS: Rule = Rule::of_catalog(8);
+/// Each end of a person's sessions is later than the previous one.
+pub const SIGN_OUTS: Rule = Rule::of_catalog(8);
+/// A live run with calls excludes its requester from each approval.
+pub const REQUESTER_EXCLUDED: Rule = Rule::of_shards(8);
+/// Not even an owner starts an older version that lacks a step with four eyes.
+pub const STARTS_NEED_FOUR_EYES: Rule = Rule::of_shards(8);
+/// The answer to a payment without a rule of success has an unknown outcome.
+pub const UNJUDGED_PAYMENTS: Rule = Rule::of_shards(8);

@@ -26,7 +26,7 @@ pub fn install_rules(store: &mut dyn Store, install: &InstallRules) -> Result<Ou
     if old.all_gates() != gates || has_other_actions {
         gate_review::start(store, org, process, &gates)?;
     }
-    people::four_eyes::rules_changed(store, org, process, rules);
+    people::four_eyes::rules_changed(store, org, process, rules)?;
     tools::rules_changed(store, org, process, &before.rules, rules);
     let has_missed_rules = *number > before.number + 1;
     limits::recount::rules_changed(store, org, process, &old.tools, &new.tools, has_missed_rules)?;

@@ -15,7 +15,7 @@ pub struct GatewayArgs {
     /// Take calls without a claim: reads pass, and each other call becomes a run of this process
     #[arg(long, value_name = "PROCESS")]
     pub(super) hold: Option<String>,
-    /// Give tools only to the steps of this process; repeat it for several (default: each process whose bindings name tools)
+    /// Give tools to the steps of this process; repeat it for several
     #[arg(long, value_name = "NAME")]
     pub(super) process: Vec<String>,
     /// How long after the end of a pending call the same call gets its result

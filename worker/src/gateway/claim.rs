@@ -70,17 +70,12 @@ impl<'a> Claim<'a> {
             place,
             process,
             holder,
-            rules: Rules(tools),
+            rules: Rules::new(tools),
             token,
             asked_at: check.checked_at,
             check: Mutex::new(check),
             session: Mutex::default(),
         })
-    }
-
-    /// Whether the bindings of its process have `tools` or `actions`.
-    pub fn has_rules(&self) -> bool {
-        self.rules.exist()
     }
 
     pub fn caller(&self) -> Caller<'_> {

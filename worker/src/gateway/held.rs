@@ -75,7 +75,7 @@ impl Gateway {
             return refuse("Claim a step, and pass its token in the argument quorate_claim.");
         };
         let question = json!({ "process": process, "tool": path, "arguments": arguments });
-        let limit = if tool.says_it_reads() { READ_CHECK_TIMEOUT } else { ANSWER_TIMEOUT };
+        let limit = if tool.only_reads() { READ_CHECK_TIMEOUT } else { ANSWER_TIMEOUT };
         let checked = match self.check_call(Some(agent), question, limit).await {
             Ok(checked) => checked,
             Err(error) => {
@@ -85,7 +85,7 @@ impl Gateway {
         match checked.rule.as_str() {
             Some("action") => (),
             Some("read") => return self.read(agent, &checked, tool, &arguments).await.into(),
-            None if tool.says_it_reads() => return self.read(agent, &checked, tool, &arguments).await.into(),
+            None if tool.only_reads() => return self.read(agent, &checked, tool, &arguments).await.into(),
             Some(_) | None => {
                 return refuse(&format!("{path} may write, and the process {process} has no rule for it in actions."));
             }

@@ -13,7 +13,7 @@ use super::{ANSWER_TIMEOUT, Gateway};
 use crate::answer::Failure;
 use crate::exact;
 use crate::replies;
-use crate::tools::{Call, CallReply, CallResult, Caller, Holder, OpenAction, Outcome, Tool};
+use crate::tools::{CallReply, CallResult, Caller, Holder, OpenAction, Outcome, Tool};
 
 /// The pause between two checks of a call that another request is making.
 const RUNNING_PAUSE: Duration = Duration::from_millis(250);
@@ -36,21 +36,18 @@ async fn wait_for_running(start: Instant) -> bool {
 }
 
 impl Gateway {
-    /// A process without rules allows each call. So an agent must not get tools by starting just any process, and claiming its step.
+    /// Each owner writes the rules of her own process. So a rule alone must not give her the gateway's credentials.
     #[expect(clippy::result_large_err, reason = "the error is the agent's reply, and is returned once per call")]
     async fn claim_of<'a>(&'a self, agent: &'a Agent, token: &str) -> Result<Claim<'a>, CallToolResult> {
         let claim = Claim::open(self, Some(agent), token).await;
         let claim = claim.map_err(|error| replies::not_made(&replies::sentence(&error)))?;
-        let (process, named) = (&claim.process, &self.args.process);
-        if named.contains(process) || (named.is_empty() && claim.has_rules()) {
+        let process = &claim.process;
+        if self.args.process.contains(process) {
             return Ok(claim);
         }
-        let repair = if named.is_empty() {
-            "An owner must name them in its bindings, in tools or actions"
-        } else {
-            "Its option --process lacks it"
-        };
-        Err(replies::not_made(&format!("The gateway gives no tools to the process {process}. {repair}.")))
+        Err(replies::not_made(&format!(
+            "The gateway gives no tools to the process {process}. Its operator can add --process {process}."
+        )))
     }
 
     pub(super) async fn call_in_claim(
@@ -132,9 +129,7 @@ impl Gateway {
             was_sent.store(true, Ordering::Relaxed);
             claim.send(&slot, tool, request, caller).await
         };
-        let call =
-            Call { tool: &path, arguments, may_write: rules.need_permission(tool), listed: rules.tool_to_check(tool) };
-        caller.call(call, send).await
+        caller.call_listed(tool, arguments, send).await
     }
 
     /// The pool counts the calls that reach a tool.

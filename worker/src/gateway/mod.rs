@@ -102,6 +102,10 @@ impl Gateway {
         let config = args.mcp_config.as_deref().context("--mcp-config is required")?;
         let toolbox = Arc::new(Toolbox::of_file(config, args.connection.ca_file.as_deref(), args.test_tool.clone())?);
         let accepted = usable_tools(config, &toolbox)?;
+        ensure!(
+            args.hold.is_some() || !args.process.is_empty(),
+            "the gateway would serve no process; add --hold for calls without a claim, or --process for the steps of a process"
+        );
         let metrics = Arc::new(Metrics::new());
         let gateway = Arc::new(Self {
             public_url: public_url.trim_end_matches('/').to_owned(),

@@ -7,34 +7,14 @@ use serde_json::{Map, Value, json};
 use super::accepted::{self, AcceptedTools};
 use super::instructions;
 use crate::log::shorten;
+use crate::tools::hint::plain_name;
 use crate::tools::{Tool, schema};
 
 const CHANGE_CHARS: usize = 2000;
-/// The starts of the names of arguments that say where a result is stored, in lower case and without separators.
-const OUTPUT_NAMES: [&str; 14] = [
-    "filename",
-    "outfile",
-    "outpath",
-    "outdir",
-    "outputfile",
-    "outputpath",
-    "outputdir",
-    "downloadpath",
-    "downloaddir",
-    "destinationpath",
-    "savepath",
-    "saveto",
-    "saveas",
-    "overwrite",
-];
 
 /// The ends of the names of arguments that `init` proposes to mask, in the same form.
 const SECRET_NAMES: [&str; 9] =
     ["password", "passwd", "passphrase", "secret", "apikey", "privatekey", "accesstoken", "refreshtoken", "authtoken"];
-
-fn plain_name(name: &str) -> String {
-    name.to_lowercase().replace(['_', '-'], "")
-}
 
 fn pointer(name: &str) -> String {
     format!("/{}", name.replace('~', "~0").replace('/', "~1"))
@@ -55,24 +35,8 @@ pub fn likely_secrets(schema: &Map<String, Value>) -> Vec<String> {
     found
 }
 
-fn is_required(tool: &Tool, argument: &str) -> bool {
-    let required = tool.definition.input_schema.get("required").and_then(Value::as_array);
-    required.is_some_and(|names| names.iter().any(|name| name == argument))
-}
-
-/// The arguments with which a tool may write a file, although it says that it only reads.
-fn output_arguments(tool: &Tool) -> Vec<&str> {
-    let is_output = |name: &&str| {
-        let plain = plain_name(name);
-        // A tool that needs a `filePath` reads that file.
-        OUTPUT_NAMES.iter().any(|start| plain.starts_with(start)) || (plain == "filepath" && !is_required(tool, name))
-    };
-    let properties = tool.definition.input_schema.get("properties").and_then(Value::as_object);
-    properties.into_iter().flat_map(Map::keys).map(String::as_str).filter(is_output).collect()
-}
-
 fn kind_of(tool: &Tool) -> String {
-    let outputs = output_arguments(tool);
+    let outputs = tool.output_arguments();
     match tool.read_only_hint() {
         Some(true) if outputs.is_empty() => "reads".to_owned(),
         Some(true) => format!("REVIEW: says that it reads, but may write with {}", outputs.join(", ").escape_debug()),
@@ -81,12 +45,7 @@ fn kind_of(tool: &Tool) -> String {
     }
 }
 
-/// Whether all its calls pass as reads without a rule.
-pub fn only_reads(tool: &Tool) -> bool {
-    tool.says_it_reads() && output_arguments(tool).is_empty()
-}
-
-/// The line of any other tool in `actions`, with these fields. JSON is valid YAML.
+/// The line of a tool that may write in `actions`, with these fields. JSON is valid YAML.
 pub fn rule_of(tool: &Tool, fields: &str) -> String {
     let path = json!(tool.path());
     let kind = kind_of(tool);
@@ -95,7 +54,7 @@ pub fn rule_of(tool: &Tool, fields: &str) -> String {
         None => format!("{path}: {{ {fields} }} # {kind}"),
         Some(true) => {
             let absent: Map<_, _> =
-                output_arguments(tool).into_iter().map(|name| (pointer(name), json!({ "exists": false }))).collect();
+                tool.output_arguments().into_iter().map(|name| (pointer(name), json!({ "exists": false }))).collect();
             format!("{path}: {{ {fields}, reads_if: {} }} # {kind}", json!(absent))
         }
     }

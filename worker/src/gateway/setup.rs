@@ -7,8 +7,8 @@ use anyhow::{Context, anyhow, ensure};
 use futures_util::future::join_all;
 
 use super::accepted::{self, AcceptedTools};
-use super::folder::FolderArgs;
-use super::review::{likely_secrets, only_reads, print, print_changes};
+use super::folder::{DEFAULT_NAME, FolderArgs, rule_of_new_tool, with_rules};
+use super::review::{likely_secrets, print, print_changes};
 use crate::child::Children;
 use crate::tools::{Connection, Content, Tool, Toolbox};
 
@@ -38,11 +38,15 @@ pub struct GatewayInitArgs {
 
 /// Show which tools of mcp.json are new or changed, and accept them
 ///
-/// Writes the file beside it that ends with .lock.json. A gateway reads that file when it starts.
+/// Writes the file beside it that ends with .lock.json. A gateway reads that file when it starts. Each new tool that may write gets
+/// a rule in the folder of quorate gateway init.
 #[derive(clap::Args)]
 pub struct GatewayAcceptArgs {
     #[command(flatten)]
     servers: ToolServers,
+    /// The folder that quorate gateway init has written
+    #[arg(long, value_name = "FOLDER", default_value = DEFAULT_NAME)]
+    hold: PathBuf,
     /// Only show the changes
     #[arg(long)]
     dry_run: bool,
@@ -126,17 +130,45 @@ impl GatewayAcceptArgs {
         } else {
             new.write(&file)?;
             println!("Wrote {}. Review it, and restart the gateways.", file.display());
-            println!(
-                "With --hold, a new tool that may write is refused until it has a rule in actions of the bindings."
-            );
-            println!("A tool that is marked REVIEW passes as a read until it has such a rule.");
+            self.add_rules(&old, &new)?;
         }
+        Ok(())
+    }
+
+    /// Gives a rule to each tool that has begun to need one, so that its calls wait like those of `init`.
+    fn add_rules(&self, old: &AcceptedTools, new: &AcceptedTools) -> anyhow::Result<()> {
+        let file = self.hold.join("bindings.yaml");
+        let bindings = crate::read_text(&file).ok();
+        let has_rule = |tool: &Tool| {
+            let keys = [format!("{}:", tool.path()), format!("{}\":", tool.path())];
+            bindings.as_ref().is_some_and(|text| keys.iter().any(|key| text.contains(key)))
+        };
+        let needs_rule = |tool: &&Tool| {
+            !tool.only_reads() && old.by_path(&tool.path()).is_none_or(Tool::only_reads) && !has_rule(tool)
+        };
+        let lines: String = new.tools.values().filter(needs_rule).map(rule_of_new_tool).collect();
+        if lines.is_empty() {
+            return Ok(());
+        }
+        if let Some(text) = bindings.and_then(|text| with_rules(&text, &lines)) {
+            std::fs::write(&file, text).with_context(|| format!("cannot write {}", file.display()))?;
+            println!(
+                "Added these rules to {}. Review them, and apply the folder. Until then, their calls are refused:",
+                file.display()
+            );
+        } else {
+            println!(
+                "The calls of these tools are refused until they have a rule in actions of the bindings, such as:"
+            );
+        }
+        lines.lines().for_each(print);
         Ok(())
     }
 }
 
 impl GatewayInitArgs {
-    pub async fn run(self) -> anyhow::Result<()> {
+    pub async fn run(mut self) -> anyhow::Result<()> {
+        self.folder.ask_for_agents()?;
         let (name, config) = (&self.folder.name, self.servers.mcp_config.display());
         let process = self.folder.process();
         let is_valid = agentprocess::Document::read(process.as_bytes()).is_ok_and(|read| read.process.name == *name);
@@ -147,7 +179,7 @@ impl GatewayInitArgs {
             "{name} exists already; choose another --name, or accept changed tools with: quorate gateway accept --mcp-config {config}"
         );
         let (old, new) = self.servers.compare().await?;
-        let writing: Vec<_> = new.tools.values().filter(|tool| !only_reads(tool)).collect();
+        let writing: Vec<_> = new.tools.values().filter(|tool| !tool.only_reads()).collect();
         print_changes(&old, &new);
         self.folder.check(&writing)?;
 
@@ -165,13 +197,6 @@ impl GatewayInitArgs {
             "Read-only tools, according to their servers: {reads}. Tools whose calls wait for the group {}: {writes}.",
             self.folder.groups().join(" or ")
         );
-        if writes > 0 {
-            println!("These have no rule of success yet, so each answer without isError counts as done:");
-            for of_server in writing.chunk_by(|one, next| one.server == next.server) {
-                let names: Vec<_> = of_server.iter().map(|tool| &*tool.definition.name).collect();
-                print(&format!("  {}: {}", of_server[0].server, names.join(", ")));
-            }
-        }
         for tool in &writing {
             for pointer in likely_secrets(&tool.definition.input_schema) {
                 print(&format!("Approvers do not see {pointer} of {}, since its name suggests a secret.", tool.path()));

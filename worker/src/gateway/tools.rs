@@ -103,7 +103,7 @@ impl Gateway {
         schema.entry("type").or_insert("object".into());
         if let Value::Object(properties) = schema.entry("properties").or_insert(json!({})) {
             properties.extend(has_steps.then(|| (CLAIM.to_owned(), claim_property())));
-            if self.args.hold.is_some() && !tool.says_it_reads() {
+            if self.args.hold.is_some() && !tool.only_reads() {
                 let text = |description: &str| json!({ "type": "string", "description": description });
                 properties.insert(AGAIN.to_owned(), text("Leave it out, unless an answer has told you to use it."));
                 properties.insert(REASON.to_owned(), text("Why you make this call, for the person who approves it."));

@@ -107,6 +107,8 @@ impl<'a> Caller<'a> {
     }
 
     pub fn at(place: CallOrigin, rules: Rules, journal: Journal<'a>, toolbox: &'a Toolbox) -> Self {
+        let for_tests = toolbox.test.iter().filter(|_| place.mode != "live");
+        let rules = rules.with_granted(toolbox.granted.iter().chain(for_tests).cloned().collect());
         Self { journal, actions: Actions::new(&rules).into(), rules, replay: None, toolbox, is_draining: None, place }
     }
 
@@ -114,6 +116,25 @@ impl<'a> Caller<'a> {
         let live = Self::new(Journal::absent(), task, toolbox);
         let place = CallOrigin { mode: "test".to_owned(), key: format!("backtest-{}", task.key), ..live.place.clone() };
         Self { replay: Some(replay), place, ..live }
+    }
+
+    /// [`Self::call`] for a tool that an MCP server lists.
+    pub async fn call_listed<F>(
+        &self,
+        tool: &Tool,
+        arguments: Value,
+        send: impl FnOnce(Request) -> F,
+    ) -> Result<CallReply, Failure>
+    where
+        F: Future<Output = CallResult>,
+    {
+        let path = tool.path();
+        // A test run has its own refusal, and a backtest its recorded answers.
+        if let Some(reason) = self.rules.refusal(tool).filter(|_| self.is_live()) {
+            return Ok(CallReply::Refused(reason));
+        }
+        let may_write = self.rules.need_permission(tool);
+        self.call(Call { tool: &path, arguments, may_write, listed: self.rules.tool_to_check(tool) }, send).await
     }
 
     /// Runs `send` at most once. Fails if the work must stop, or must wait because the call was not made.

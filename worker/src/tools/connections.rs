@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::OpenAction;
-use super::caller::{Call, CallReply, Caller, Request};
+use super::caller::{CallReply, Caller, Request};
 use super::connection::{Connection, Liveness};
 use super::filter::{matches, matches_any};
 use super::outcome::{CallResult, Outcome};
@@ -172,9 +172,7 @@ impl<'a> Connections<'a> {
         if let Some(advice) = rules.advice_on_missing_hint(tool, &caller.place.step) {
             log!("{advice}");
         }
-        let call =
-            Call { tool: &path, arguments, may_write: rules.need_permission(tool), listed: rules.tool_to_check(tool) };
-        caller.call(call, |request| self.send(tool, request, caller)).await
+        caller.call_listed(tool, arguments, |request| self.send(tool, request, caller)).await
     }
 
     /// Returns false if the action's tool is no MCP tool of this worker.

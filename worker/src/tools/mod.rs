@@ -15,6 +15,7 @@ mod content;
 pub mod definition;
 mod destination;
 mod filter;
+pub mod hint;
 mod http;
 mod journal;
 pub mod key_argument;

@@ -6,24 +6,39 @@ use quorate_views::claim::{OpenAction, StepActions, StepTools};
 use quorate_views::tool_rule::ToolRuleView;
 use serde_json::{Map, Value};
 
+use super::filter::matches_any;
 use super::key_argument;
 use super::servers::Tool;
 use crate::task::Task;
 
 #[derive(Clone, Default)]
-pub struct Rules(pub Option<StepTools>);
+pub struct Rules {
+    /// `None` if the bindings of the process have no rules for tools.
+    step: Option<StepTools>,
+    /// Patterns of the writing tools that the options give to such a process.
+    granted: Vec<String>,
+}
 
 impl Rules {
+    pub fn new(step: Option<StepTools>) -> Self {
+        Self { step, granted: Vec::new() }
+    }
+
     pub fn of(task: &Task) -> Self {
-        Self(task.claim.known_extensions.tools.clone())
+        Self::new(task.claim.known_extensions.tools.clone())
+    }
+
+    #[must_use]
+    pub fn with_granted(self, granted: Vec<String>) -> Self {
+        Self { granted, ..self }
     }
 
     fn only(&self) -> Option<&OrderedMap<ToolRuleView>> {
-        self.0.as_ref()?.only.as_ref()
+        self.step.as_ref()?.only.as_ref()
     }
 
     fn actions(&self) -> Option<&StepActions> {
-        self.0.as_ref()?.actions.as_ref()
+        self.step.as_ref()?.actions.as_ref()
     }
 
     fn tool_rule(&self, tool: &str) -> Option<&ToolRuleView> {
@@ -36,11 +51,11 @@ impl Rules {
 
     /// `None` if the bindings leave it to the hint of the tool.
     fn writes(&self, tool: &str) -> Option<bool> {
-        self.0.as_ref()?.writes.get(tool).copied()
+        self.step.as_ref()?.writes.get(tool).copied()
     }
 
     pub fn exist(&self) -> bool {
-        self.0.is_some()
+        self.step.is_some()
     }
 
     pub fn have_actions(&self) -> bool {
@@ -97,14 +112,25 @@ impl Rules {
             _ if self.make_actions() && self.may_write(tool) => true,
             _ if self.requires_proposal(&path) || self.allow_reads(&path) => false,
             Some(only) => only.get(&path).is_none(),
-            None => self.exist() && self.may_write(tool),
+            None => self.may_write(tool) && (self.exist() || !matches_any(&self.granted, &path)),
         }
+    }
+
+    /// Why a process without rules cannot call this tool. With rules, the server refuses the call.
+    pub fn refusal(&self, tool: &Tool) -> Option<String> {
+        (!self.exist() && self.withhold(tool)).then(|| {
+            format!(
+                "{0} may write, and the process has no rule for it. An owner can add it to actions or tools in the bindings. \
+                 A worker also gives it to each process with --tool {0}",
+                tool.path()
+            )
+        })
     }
 
     /// Returns advice for the log if a step lacks a tool only because the tool is not marked as reading.
     pub fn advice_on_missing_hint(&self, tool: &Tool, step: &str) -> Option<String> {
         let path = tool.path();
-        let is_unmarked = !tool.says_it_reads() && self.writes(&path).is_none();
+        let is_unmarked = tool.read_only_hint() != Some(true) && self.writes(&path).is_none();
         (is_unmarked && self.withhold(tool) && self.only().is_none()).then(|| {
             format!(
                 "{path} has no readOnlyHint, so it counts as writing, and the step {step} does not have it. If it only reads, set \
@@ -139,7 +165,7 @@ impl Rules {
     }
 
     fn may_write(&self, tool: &Tool) -> bool {
-        self.writes(&tool.path()).unwrap_or(!tool.says_it_reads())
+        self.writes(&tool.path()).unwrap_or(!tool.only_reads())
     }
 
     /// The schema of the arguments that an agent chooses.

@@ -61,10 +61,6 @@ impl Tool {
     pub fn says_it_is_idempotent(&self) -> bool {
         self.definition.annotations.as_ref().and_then(|hints| hints.idempotent_hint) == Some(true)
     }
-
-    pub fn says_it_reads(&self) -> bool {
-        self.read_only_hint() == Some(true)
-    }
 }
 
 type ByName = BTreeMap<String, Arc<ToolServer>>;

@@ -20,6 +20,8 @@ pub struct Toolbox {
     pub(super) servers: Servers,
     /// Patterns of `SERVER/TOOL`.
     pub live: Vec<String>,
+    /// Patterns of the writing tools that need no rule.
+    pub granted: Vec<String>,
     /// Patterns of the tools that a test run may call.
     pub test: Vec<String>,
     /// The tools of live runs, as they were at the start.
@@ -33,7 +35,13 @@ impl Toolbox {
             "with --model, --test-tool needs --mcp-config"
         );
         let live = if args.tool.is_empty() { vec!["*/*".to_owned()] } else { args.tool.clone() };
-        let mut toolbox = Self { servers: Servers::default(), live, test: args.test_tool.clone(), offered: Vec::new() };
+        let mut toolbox = Self {
+            servers: Servers::default(),
+            live,
+            granted: args.tool.clone(),
+            test: args.test_tool.clone(),
+            offered: Vec::new(),
+        };
         if let Some(file) = &args.mcp_config {
             let in_file = || format!("cannot use --mcp-config {}", file.display());
             toolbox.servers = Servers::new(file, ca_file).with_context(in_file)?;
@@ -49,7 +57,7 @@ impl Toolbox {
     pub fn of_file(file: &Path, ca_file: Option<&Path>, test: Vec<String>) -> anyhow::Result<Self> {
         let servers =
             Servers::new(file, ca_file).with_context(|| format!("cannot use --mcp-config {}", file.display()))?;
-        Ok(Self { servers, live: vec!["*/*".to_owned()], test, offered: Vec::new() })
+        Ok(Self { servers, live: vec!["*/*".to_owned()], granted: Vec::new(), test, offered: Vec::new() })
     }
 
     /// The servers whose entries in the file are invalid, each with its mistake.

@@ -335,9 +335,13 @@ pub(crate) fn bindings_in(folder: &Path) -> anyhow::Result<Option<String>> {
     has_bindings.then(|| read_bindings(&folder.join(FILE_NAME))).transpose()
 }
 
-/// Warns that the bindings file is ignored, if the command was given a `PROCESS.md` instead of its folder.
+/// Whether a command was given a `PROCESS.md` instead of its folder, which has bindings.
+pub(crate) fn has_unread_bindings(path: &Path) -> bool {
+    path.is_file() && path.with_file_name(FILE_NAME).is_file()
+}
+
 pub(crate) fn warn_of_unread_bindings(path: &Path) {
-    if path.is_file() && path.with_file_name(FILE_NAME).is_file() {
+    if has_unread_bindings(path) {
         eprintln!("warning: the {FILE_NAME} beside this file is ignored; to include its rules, name the folder");
     }
 }

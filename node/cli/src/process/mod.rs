@@ -4,6 +4,7 @@ pub(crate) mod action_limits;
 mod backtest;
 mod bind;
 pub mod bindings;
+mod check_upgrade;
 mod figures;
 mod file;
 mod rehearse;
@@ -17,6 +18,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use agentprocess::map::{self, MapOptions};
+use anyhow::ensure;
 use clap::{Args, Subcommand};
 use quorate_model::admin::{ImportQuery, ImportRequest, PageQuery, ProcessPage, PublishRequest, Version, VersionPage};
 use quorate_model::bindings::{WritingTools, map_notes};
@@ -25,7 +27,7 @@ use quorate_model::view::instruction::in_utc;
 use quorate_service::operations::{Operations, who};
 
 use self::bind::bind;
-use self::bindings::{bindings_in, warn_of_unread_bindings};
+use self::bindings::{bindings_in, has_unread_bindings};
 use self::file::ProcessFile;
 use self::rehearse::Try;
 use crate::client::{Client, Connection};
@@ -59,6 +61,12 @@ enum ProcessCommand {
         #[arg(value_name = "FOLDER|FILE")]
         path: PathBuf,
     },
+    /// List the processes that act differently after the upgrade to this release, with the lines to add
+    ///
+    /// Run it with the new binary against the running cluster, once for each organization. It changes nothing. Exits with status 1
+    /// if runs would wait for a person without one of the lines.
+    #[command(after_help = who(Operations::list_processes))]
+    CheckUpgrade,
     Try(Try),
     /// Draw a process without a server: prints an SVG
     Map {
@@ -172,6 +180,7 @@ impl Process {
         }
         match self.command {
             ProcessCommand::Check { path } => ProcessFile::read(&path)?.check(&path, self.connection.json),
+            ProcessCommand::CheckUpgrade => self::check_upgrade::run(&client()?).await,
             ProcessCommand::Try(rehearsal) => rehearsal.run(self.connection.json),
             ProcessCommand::Map { path, narrow } => {
                 let process = ProcessFile::read(&path)?.document(self.connection.json)?.process;
@@ -230,7 +239,10 @@ impl Process {
 
 async fn import(client: &Client, path: &Path) -> anyhow::Result<()> {
     let file = ProcessFile::read(path)?;
-    warn_of_unread_bindings(path);
+    ensure!(
+        !has_unread_bindings(path),
+        "the process would lack the rules in the bindings.yaml beside this file; name the folder instead"
+    );
     if path.is_dir()
         && let Some(bindings) = bindings_in(path)?
     {

@@ -16,9 +16,11 @@ use quorate_proto::catalog::{CatalogCommand, NodeCommand};
 use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::{CatchUpLog, MemberChange, NodeHealth, RaftGroups, ReplicaStats};
+use quorate_statemachine::catalog::read::deletion;
 use tokio::task::JoinHandle;
 
 use super::bootstrap::{BootstrapSettings, Identity};
+use super::clock_jump::{Jump, JumpAge};
 use super::decide::{Action, Observations, decide};
 use super::fitness::{Candidacy, ClockConfirmation, DiskHealth, UnfitReason, UnfitReasons, candidacy, judge_clock};
 use super::joining::check_joining;
@@ -75,6 +77,7 @@ pub struct Control {
 #[derive(Default)]
 struct LoopState {
     clock: ClockConfirmation,
+    jump_age: JumpAge,
     disk: DiskHealth,
     disk_unfit: UnfitReasons,
     disk_free_bytes: Option<u64>,
@@ -252,7 +255,13 @@ impl Control {
         add(UnfitReason::Removed, removed);
         let blocked = || "it gives up leadership to the nodes that can use the stores of the backup".to_owned();
         add(UnfitReason::Blocked, self.groups.authority().has_better_peer.then(blocked));
-        add(UnfitReason::Clock, peers.and_then(|peers| self.clock_fault(peers, groups, &mut state.clock)));
+        let was_agreed = peers.is_none() || state.clock.is_done() || self.clock.is_resumed();
+        let fault = peers.and_then(|peers| self.clock_fault(peers, groups, &mut state.clock));
+        let lasted = state.jump_age.observe(self.clock.set_by_ms(), Instant::now());
+        if fault.is_none() && self.clock.set_by_ms() != 0 {
+            self.follow_jump(groups, lasted, was_agreed);
+        }
+        add(UnfitReason::Clock, fault);
         unfit
     }
 
@@ -264,17 +273,27 @@ impl Control {
         confirmation: &mut ClockConfirmation,
     ) -> Option<String> {
         let skew_ms_max = self.health_limits.clock_skew_ms_max;
-        let fault = judge_clock(peers.clock_ahead_ms(groups), skew_ms_max)
-            .or_else(|| confirmation.check(peers.clock_is_confirmed(groups, skew_ms_max)?, Instant::now()));
-        let set_by = self.clock.set_by_ms();
-        if set_by != 0 && fault.is_none() {
-            tracing::warn!(
-                by_ms = set_by,
-                "the system clock was set and agrees with the majority of the nodes; using it again"
-            );
+        judge_clock(peers.clock_ahead_ms(groups), skew_ms_max)
+            .or_else(|| confirmation.check(peers.clock_is_confirmed(groups, skew_ms_max)?, Instant::now()))
+    }
+
+    /// Follows the system clock, if its jump counts by now.
+    fn follow_jump(&self, groups: &[ReplicaStats], lasted: Duration, was_agreed: bool) {
+        let state_of = |group| self.groups.local_state(group).ok();
+        let jump = Jump {
+            from: self.clock.now(),
+            to: self.clock.system_now(),
+            lasted,
+            was_agreed,
+            confirmed: state_of(GroupId::Catalog).and_then(|catalog| deletion(&catalog).ok()?.confirmed),
+            latest: groups.iter().filter_map(|replica| Some(state_of(replica.group)?.at)).max(),
+        };
+        if jump.counts() {
+            tracing::warn!(from = %jump.from, to = %jump.to, "following a jump of the system clock");
             self.clock.follow();
+        } else if lasted < LOOP_INTERVAL {
+            tracing::warn!(from = %jump.from, to = %jump.to, "the system clock has jumped; keeping the former time");
         }
-        fault
     }
 
     fn report_health(&self, unfit: &UnfitReasons, disk_free_bytes: Option<u64>) {

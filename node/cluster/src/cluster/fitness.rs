@@ -192,6 +192,10 @@ pub(super) struct ClockConfirmation {
 }
 
 impl ClockConfirmation {
+    pub(super) fn is_done(&self) -> bool {
+        self.is_done
+    }
+
     /// Why the node still waits. `is_confirmed`: whether a majority certainly agrees with its clock.
     pub(super) fn check(&mut self, is_confirmed: bool, now: Instant) -> Option<String> {
         self.is_done |= is_confirmed || now >= *self.waits_since.get_or_insert(now) + CONFIRMATION_WAIT;

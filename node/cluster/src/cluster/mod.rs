@@ -17,6 +17,7 @@
 mod address_book;
 pub mod bootstrap;
 pub mod catalog_voters;
+mod clock_jump;
 pub mod control;
 #[cfg(test)]
 mod control_tests;

@@ -54,7 +54,11 @@ pub enum MetaKey {
     Replaced,
     /// The id of that cluster.
     Successor,
+    /// When this machine has booted, by the time of the cluster.
+    BootTime,
     FirstEntries(GroupId),
+    /// A random mark for each of the last terms, which its leader has drawn.
+    TermMarks(GroupId),
     Vote(GroupId),
     Purged(GroupId),
     Applied(GroupId),
@@ -80,6 +84,8 @@ impl MetaKey {
             Self::Recovery => (NO_GROUP, b'R'),
             Self::Replaced => (NO_GROUP, b'r'),
             Self::Successor => (NO_GROUP, b'U'),
+            Self::BootTime => (NO_GROUP, b'T'),
+            Self::TermMarks(group) => (group_bytes(group), b'h'),
             Self::FirstEntries(group) => (group_bytes(group), b't'),
             Self::Vote(group) => (group_bytes(group), b'v'),
             Self::Purged(group) => (group_bytes(group), b'p'),

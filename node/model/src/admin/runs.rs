@@ -254,6 +254,7 @@ pub struct StuckCause {
     /// `given_back`: agents released their claim with a pause at least three times.
     /// `unawaited_event`: the run got an event that no step of its process awaits.
     /// `blocked`: an approval that the gate of the step needs does not count.
+    /// `no_agent`: the bindings of the process name no agent for one of its steps.
     /// `no_approver`: each known assignee, or the delegate of an absent one, is an auditor or is excluded.
     /// `unsettled_call`: a person must reconcile a tool call of unknown outcome, or a failed action. Its run may have ended.
     pub cause: String,

@@ -9,38 +9,61 @@ use quorate_proto::titles::Titles;
 use super::order::{Weakenings, common};
 use super::reader::{Node, Reader};
 use super::versions::agent_steps;
-use super::write::{filled, object, section};
+use super::write::{filled, object};
 use crate::sentence::list;
 
 pub(super) const NAMES_MAX: usize = 100;
 pub(super) const STEPS_MAX: usize = 200;
+/// In place of the list of `readers`, or of the agents of `"*"`.
+const EVERYBODY: &str = "everybody";
 const PRINCIPAL: &str =
     "an e-mail address, group:NAME, id:PERSON, agent:ID or through:GATEWAY, without a space after the colon";
 
 impl Reader<'_> {
-    pub(super) fn access(&mut self, node: &Node<'_>) -> Access {
+    /// A process with calls is restricted unless its file says `readers: everybody`, and names the agents of each step.
+    pub(super) fn access(&mut self, node: &Node<'_>, has_calls: bool) -> Access {
         self.has_only(node, &["starters", "owners", "readers", "agents"]);
-        let access = Access {
+        let readers = node.get("readers");
+        let mut access = Access {
             starters: self.principals(&node.get("starters")),
             owners: self.set(&node.get("owners"), NAMES_MAX, Self::owner),
-            readers: self.principals(&node.get("readers")),
+            readers: if is_everybody(&readers) {
+                None
+            } else {
+                self.principals(&readers).or(has_calls.then(BTreeSet::new))
+            },
             agents: self.agents(&node.get("agents")),
         };
-        if access.readers.is_some() && !access.agents.contains_key("*") {
-            let message =
-                "with readers, each agent step needs its agents; add a list such as [agent:ID] for it, or for \"*\"";
-            for step in agent_steps(self.context.process).into_iter().filter(|step| !access.agents.contains_key(*step))
-            {
-                self.issue(&node.get("agents").get(step), message);
+        let others = node.get("agents").get("*");
+        if is_everybody(&others) {
+            if access.readers.is_some() {
+                self.issue(
+                    &others,
+                    "an agent reads the runs that it works on; name the agents, or add readers: everybody",
+                );
+            }
+        } else if has_calls || access.readers.is_some() {
+            self.require_agents(&node.get("agents"), &access);
+            // Otherwise the steps of older versions would be open.
+            if access.readers.is_none() {
+                access.agents.entry("*".to_owned()).or_default();
             }
         }
-        if access.readers.is_none() && self.context.present.bindings.rules.access.readers.is_some() {
-            self.warn(
-                &node.get("readers"),
-                "without it, everybody in the organization reads all runs, also existing ones".to_owned(),
+        access
+    }
+
+    fn require_agents(&mut self, node: &Node<'_>, access: &Access) {
+        let steps = access.steps_without_agents(&self.context.process.steps);
+        if access.agents.is_empty() && !steps.is_empty() {
+            let message = "missing; name the agents that may work on this process, as in access: { agents: { \"*\": [agent:ID] } }";
+            return self.issue(node, message);
+        }
+        for step in steps {
+            self.issue(
+                &node.get(step),
+                "each agent step needs its agents; add a list such as [agent:ID] for it, or for \"*\"",
             );
         }
-        access
     }
 
     fn agents(&mut self, node: &Node<'_>) -> BTreeMap<String, BTreeSet<Principal>> {
@@ -52,6 +75,8 @@ impl Reader<'_> {
                 {
                     self.issue(&node.get(new), format!("missing; this step may replace {step}, so name its agents"));
                 }
+            } else if is_everybody(&entry) {
+                continue;
             }
             agents.insert(step.to_owned(), self.set(&entry, NAMES_MAX, Self::agent));
         }
@@ -92,12 +117,20 @@ impl Reader<'_> {
     }
 }
 
-pub(super) fn write(Access { starters, owners, readers, agents }: &Access) -> Value {
+fn is_everybody(node: &Node<'_>) -> bool {
+    node.value.and_then(Value::as_str) == Some(EVERYBODY)
+}
+
+pub(super) fn write(Access { starters, owners, readers, agents }: &Access, has_calls: bool) -> Value {
+    let mut by_step: Vec<_> = agents.iter().map(|(step, agents)| (step.as_str(), principals(agents))).collect();
+    if has_calls && readers.is_none() && !agents.contains_key("*") {
+        by_step.insert(0, ("*", EVERYBODY.into()));
+    }
     filled(object(vec![
         ("starters", starters.as_ref().map(principals).into()),
         ("owners", filled(principals(owners))),
-        ("readers", readers.as_ref().map(principals).into()),
-        ("agents", section(agents, principals)),
+        ("readers", readers.as_ref().map(principals).or(has_calls.then(|| EVERYBODY.into())).into()),
+        ("agents", filled(object(by_step))),
     ]))
 }
 
@@ -112,6 +145,9 @@ pub(super) fn sentences(Access { starters, owners, readers, agents }: &Access, t
             None => "Everybody except auditors can start runs.".to_owned(),
         },
         match readers {
+            Some(readers) if readers.is_empty() => {
+                "Runs are read only by those who take part, owners, operators and auditors.".to_owned()
+            }
             Some(readers) => {
                 format!("Besides those who take part, owners and auditors, runs are read by {}.", people(readers))
             }

@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::Value;
-use agentprocess::{Assignee, FieldType, Process};
+use agentprocess::{Assignee, FieldType, Process, StepKind};
 use quorate_proto::bindings::{Exclusion, RunRules};
 use quorate_proto::controls::InvolvedPeople;
 use quorate_proto::titles::Titles;
-use quorate_statemachine::gates::following;
 use quorate_views::View;
 
 use super::access::{NAMES_MAX, STEPS_MAX};
@@ -42,14 +41,6 @@ impl Reader<'_> {
             rules.insert(step.to_owned(), Exclusion { requester, approvers_of });
         }
         for (step, before) in &self.context.present.bindings.rules.four_eyes {
-            let now = rules.get(step).cloned().unwrap_or_default();
-            let is_weaker = (before.requester && !now.requester) || !before.approvers_of.is_subset(&now.approvers_of);
-            if is_weaker && approvals(self.context.process).contains(&step.as_str()) {
-                self.warn(
-                    &node.get(step),
-                    "people who were excluded can give this approval, also in open runs".to_owned(),
-                );
-            }
             let Some(rule) = rules.get(step) else {
                 self.warn_of_older_runs(node, step, approvals);
                 continue;
@@ -113,31 +104,23 @@ impl Reader<'_> {
     }
 
     pub(super) fn check_requester_steps(&mut self, section: &Node<'_>, rules: &RunRules) {
-        let message =
-            "this step goes to the requester, so each run would get stuck; give it a role, or remove this rule";
-        for step in self.context.process.steps.iter().filter(|step| step.person() == Some(&Assignee::Initiator)) {
-            if rules.four_eyes.get(&step.id).is_some_and(|rule| rule.requester) {
-                let node = section.get(&step.id).get("requester");
-                if rules.controls.is_strict() {
-                    self.issue(&node, message);
-                } else {
-                    self.warn(&node, message.to_owned());
-                }
+        for step in &self.context.process.steps {
+            let node = section.get(&step.id).get("requester");
+            let written = node.value.and_then(Value::as_bool);
+            if written == Some(true) && step.person() == Some(&Assignee::Initiator) {
+                self.issue(
+                    &node,
+                    "this step goes to the requester, so each run would get stuck; give it a role, or remove this rule",
+                );
+            } else if written == Some(false) && rules.excludes_requester_by_default(step) {
+                self.issue(
+                    &node,
+                    "in a process with calls, an approval that excludes anybody excludes the requester, too; remove this, or the \
+                     other fields of this entry",
+                );
             }
         }
     }
-}
-
-/// A step with four eyes that a requester avoids by starting an older version: that lacks the step, or has a route around it.
-pub fn avoided_step<'a>(rules: &'a RunRules, latest: &Process, older: &Process) -> Option<&'a String> {
-    let mut steps = rules.four_eyes.keys().filter(|id| !rules.four_eyes_rule(id).is_empty());
-    steps.find(|id| {
-        let Some(step) = latest.step_index(id) else { return false };
-        let Some(former) = older.step_index(id) else { return true };
-        let free = following(latest, [0], Some(step));
-        let reached = following(older, [0], Some(former)).into_iter();
-        reached.filter_map(|step| latest.step_index(&older.steps[step].id)).any(|step| !free.contains(&step))
-    })
 }
 
 pub(super) fn write(rules: &RunRules) -> Value {
@@ -163,21 +146,43 @@ pub(super) fn sentences(rules: &RunRules, titles: &Titles) -> Vec<String> {
     lines
 }
 
-/// Names the approvals from which no rule excludes the requester. `None` if there are none.
-pub fn self_approval(process: &Process, rules: &RunRules, titles: &Titles) -> Option<String> {
-    let is_open = |step: &&str| rules.four_eyes.get(*step).is_none_or(|rule| !rule.requester);
-    let open: Vec<_> = approvals(process).into_iter().filter(is_open).map(|step| titles.step(step)).collect();
-    (!open.is_empty())
-        .then(|| format!("Requesters can approve their own run in {}, if it is assigned to them.", list(&open)))
+/// Says where requesters can approve their own runs, and where they cannot although no rule names them.
+pub fn self_approval(process: &Process, rules: &RunRules, titles: &Titles) -> Vec<String> {
+    let mut closed = Vec::new();
+    let mut open = Vec::new();
+    for step in process.steps.iter().filter(|step| matches!(step.kind, StepKind::Approve { .. })) {
+        if rules.four_eyes.get(&step.id).is_none_or(|rule| !rule.requester) {
+            let steps = if rules.excludes_requester_by_default(step) { &mut closed } else { &mut open };
+            steps.push(titles.step(&step.id));
+        }
+    }
+    let mut lines: Vec<_> =
+        closed.iter().map(|step| format!("The requester of a live run cannot decide {step}.")).collect();
+    if !open.is_empty() {
+        lines.push(format!("Requesters can approve their own run in {}, if it is assigned to them.", list(&open)));
+    }
+    lines
 }
 
+/// `before` has the rules to which `own` belongs.
 pub(super) fn restrict(
     own: &mut BTreeMap<String, Exclusion>,
     involved: &mut BTreeMap<String, InvolvedPeople>,
+    before: &RunRules,
     limit: &RunRules,
     weaker: &mut Weakenings,
 ) {
+    // With calls, an entry that excludes nobody lets the requester approve.
+    for step in before.four_eyes.keys().filter(|step| before.excludes_nobody(step)) {
+        if limit.has_calls() && !limit.four_eyes.contains_key(step) {
+            weaker.report(true, &format!("four_eyes.{step}: people who were excluded can decide"));
+            own.remove(step);
+        }
+    }
     for (step, Exclusion { requester, approvers_of }) in &limit.four_eyes {
+        if limit.excludes_nobody(step) {
+            continue;
+        }
         let line = format!("four_eyes.{step}: people who were excluded can decide");
         let own = own.entry(step.clone()).or_default();
         let both = Exclusion { requester: own.requester || *requester, approvers_of: &own.approvers_of | approvers_of };

@@ -1,6 +1,4 @@
 //! The sections `protected` and `second_person`.
-//!
-//! `protected: full` sets both. They are independent rules, so exports have the two fields instead.
 
 use agentprocess::json::Value;
 use agentprocess::{Assignee, StepKind};
@@ -13,39 +11,28 @@ use super::reader::{Node, Reader};
 
 const ALONE: &str = "one owner can take over an approval, or a question about a call";
 
-fn is_full(root: &Node<'_>) -> bool {
-    root.get("protected").value.and_then(Value::as_str) == Some("full")
-}
-
 impl Reader<'_> {
     pub(super) fn protected(&mut self, root: &Node<'_>) -> bool {
-        is_full(root) || self.typed(&root.get("protected"), "full, true or false", Value::as_bool).unwrap_or_default()
+        let node = root.get("protected");
+        node.value.and_then(Value::as_str) == Some("full") || self.flag(&node).unwrap_or_default()
     }
 
-    pub(super) fn second_person(&mut self, root: &Node<'_>) -> bool {
-        let node = root.get("second_person");
-        let written = self.flag(&node);
-        if is_full(root) && written == Some(false) {
-            self.issue(&node, "protected: full includes this rule; remove this line");
+    /// A protected process always has this rule, and a process with calls has it by default.
+    pub(super) fn second_person(&mut self, node: &Node<'_>, rules: &RunRules) -> bool {
+        let written = self.flag(node);
+        if rules.controls.protected && written == Some(false) {
+            self.issue(node, "a protected process always has this rule; remove this line");
         }
-        written.unwrap_or_else(|| is_full(root))
+        written.unwrap_or(rules.controls.protected || rules.has_calls())
     }
 
     pub(super) fn check_protection(&mut self, root: &Node<'_>, rules: &RunRules) {
         let controls = &rules.controls;
         if !controls.protected {
-            if rules.second_person {
-                let message =
-                    "one owner can remove this rule, or give a role to her own group; write protected: full instead";
-                self.warn(&root.get("second_person"), message.to_owned());
-            }
             return;
         }
         if rules.access.owners.is_empty() {
             self.issue(&root.get("protected"), "weaker rules need a second owner; name two or more in access.owners");
-        }
-        if !rules.second_person && !root.has("second_person") {
-            self.warn(&root.get("protected"), format!("{ALONE}; write protected: full"));
         }
         let process = self.context.process;
         // An owner can take over any step of her own run, and so give a gate the value that opens it.
@@ -79,6 +66,11 @@ impl Reader<'_> {
             self.warn(&root.get("protected"), message.to_owned());
         }
     }
+}
+
+pub(super) fn write_second_person(rules: &RunRules) -> Value {
+    let is_turned_off = rules.has_calls() && !rules.controls.protected;
+    (rules.second_person || is_turned_off).then_some(rules.second_person).into()
 }
 
 pub(super) fn sentences(rules: &RunRules) -> Vec<String> {

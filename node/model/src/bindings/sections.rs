@@ -1,7 +1,7 @@
 //! Connects each stored field with the module of its section. No struct here has `..`, so a forgotten field does not compile.
 
 use agentprocess::json::Value;
-use quorate_proto::bindings::{Bindings, RunRules};
+use quorate_proto::bindings::{Access, Bindings, RunRules};
 use quorate_proto::controls::Controls;
 use quorate_proto::tools::ToolRules;
 
@@ -25,7 +25,7 @@ pub(super) fn read(reader: &mut Reader<'_>, root: &Node<'_>) -> BindingsFile {
         key: reader.key(&root.get("key"), &files),
         files,
         outbound,
-        access: reader.access(&root.get("access")),
+        access: Access::default(),
         four_eyes: reader.four_eyes(&root.get("four_eyes")),
         controls: Controls {
             gates: reader.gates(&root.get("gates")),
@@ -40,22 +40,27 @@ pub(super) fn read(reader: &mut Reader<'_>, root: &Node<'_>) -> BindingsFile {
             titles: reader.titles(root),
             blind: reader.blind_samples(&root.get("blind")),
         },
-        second_person: reader.second_person(root),
+        second_person: false,
         receipt_tools,
     };
     reader.actions(root, &mut rules.controls.tools);
+    rules.access = reader.access(&root.get("access"), rules.has_calls());
+    rules.second_person = reader.second_person(&root.get("second_person"), &rules);
     reader.prove_actions(&root.get("actions"), &rules.controls);
     reader.warn_of_run_data(root, &rules.controls);
     reader.warn_of_unlimited_calls(&root.get("tools"), &rules.controls);
     for warning in gates::unchecked_routes(reader.context.process, &rules.controls.all_gates()) {
         reader.warn(&root.get("gates"), warning);
     }
-    rules.controls.first_version = reader.first_version(&rules.controls);
-    reader.check_protection(root, &rules);
-    reader.check_requester_steps(&root.get("four_eyes"), &rules);
-    reader.check_removed_agents(&root.get("events"), &rules);
+    let mut bindings = Bindings { rules, schedules: reader.schedules(root), inbound: reader.all_inbound(root) };
+    bindings.reserve_events_for_webhooks(&reader.context.process.name);
+    let rules = &mut bindings.rules;
+    rules.controls.first_version = reader.first_version(rules);
+    reader.check_protection(root, rules);
+    reader.check_requester_steps(&root.get("four_eyes"), rules);
+    reader.check_removed_agents(&root.get("events"), rules);
     BindingsFile {
-        bindings: Bindings { rules, schedules: reader.schedules(root), inbound: reader.all_inbound(root) },
+        bindings,
         roles: reader.roles(&root.get("roles")),
         escalations: reader.escalations(&root.get("escalations")),
     }
@@ -64,7 +69,7 @@ pub(super) fn read(reader: &mut Reader<'_>, root: &Node<'_>) -> BindingsFile {
 /// Each section by its name. It is null if it has its default.
 pub(super) fn write(file: &BindingsFile) -> Vec<(&'static str, Value)> {
     let BindingsFile { roles, escalations, bindings: Bindings { rules, schedules, inbound } } = file;
-    let RunRules { key, files, outbound, access, four_eyes: _, controls, second_person, receipt_tools } = rules;
+    let RunRules { key, files, outbound, access, four_eyes: _, controls, second_person: _, receipt_tools } = rules;
     let Controls {
         gates,
         excluded: _,
@@ -86,7 +91,7 @@ pub(super) fn write(file: &BindingsFile) -> Vec<(&'static str, Value)> {
         ("schedules", section(schedules, schedules::write)),
         ("inbound", section(inbound, inbound::write)),
         ("outbound", outbound::write(outbound, secrets)),
-        ("access", access::write(access)),
+        ("access", access::write(access, rules.has_calls())),
         ("four_eyes", four_eyes::write(rules)),
         ("gates", gates::write(gates)),
         ("events", events::write(senders)),
@@ -94,7 +99,7 @@ pub(super) fn write(file: &BindingsFile) -> Vec<(&'static str, Value)> {
         ("tools", tools::write(steps)),
         ("receipts", receipts::write(receipts, receipt_tools)),
         ("protected", protected.then_some(true).into()),
-        ("second_person", second_person.then_some(true).into()),
+        ("second_person", protection::write_second_person(rules)),
         ("withdraw_at", texts(withdraw_at)),
         ("one_by_one", texts(one_by_one)),
         ("blind", blind::write(blind)),
@@ -123,7 +128,7 @@ pub(super) fn restrict(own: &mut BindingsFile, limit: &BindingsFile, weaker: &mu
     } = controls;
     let allowed = &limit.bindings.rules;
     gates::restrict(gates, &allowed.controls.gates, weaker);
-    four_eyes::restrict(four_eyes, excluded, allowed, weaker);
+    four_eyes::restrict(four_eyes, excluded, &before, allowed, weaker);
     protection::restrict(protected, second_person, allowed, weaker);
     access::restrict(access, &allowed.access, *protected, weaker);
     events::restrict(senders, &before, allowed, weaker);

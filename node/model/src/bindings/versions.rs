@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 
 use agentprocess::{Assignee, Process, Step, StepKind, Target};
+use quorate_proto::bindings::RunRules;
 use quorate_proto::condition::{Comparison, split_path};
 use quorate_proto::controls::Controls;
+use quorate_statemachine::gates::avoids_any;
 
 use super::Context;
 use super::reader::{Node, Reader};
@@ -46,10 +48,14 @@ pub(super) fn events(process: &Process) -> Vec<&str> {
 }
 
 impl Reader<'_> {
-    pub(super) fn first_version(&self, controls: &Controls) -> u32 {
+    pub(super) fn first_version(&self, rules: &RunRules) -> u32 {
         let Context { process, older, .. } = *self.context;
+        let controls = &rules.controls;
         let differs = |version| controls.protected || !changed_steps(version, process, &Controls::default()).is_empty();
-        older.iter().find(|(_, version)| controls.is_strict() && differs(version)).map_or(0, |(number, _)| number + 1)
+        let escapes = |version| {
+            (controls.is_strict() && differs(version)) || avoids_any(rules.steps_with_four_eyes(), process, version)
+        };
+        older.iter().find(|(_, version)| escapes(version)).map_or(0, |(number, _)| number + 1)
     }
 
     /// Warns if the file drops the rule of a step that older runs have. Renaming it is the obvious edit, but they keep the former id.

@@ -33,8 +33,7 @@ const PAUSE_FACTOR: u32 = 3;
 const SEND_TIMEOUT: Duration = Duration::from_secs(1);
 const SEND_ATTEMPTS: usize = 3;
 /// What operators should do with a corrupt replica.
-pub(super) const REPLACE: &str =
-    "replace this node once quorate cluster wait --can-stop allows it (see \"Damage\" in the guide)";
+pub(super) const REPLACE: &str = "keep a copy of its data folder, and replace this node once quorate cluster wait --can-stop allows it (see \"Damage\" in the guide)";
 
 /// The digest of a replica's state as of the log entry `index`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

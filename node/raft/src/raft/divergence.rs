@@ -45,12 +45,20 @@ impl RaftGroups {
         if !group.raft().with_raft_state(|state| *state.vote_ref()).await.is_ok_and(|own| append.vote >= own) {
             return;
         }
+        let leaders_end = append.last_log_id().max(append.leader_commit).map_or(0, |last| last.index());
+        self.stop_diverged(group, append.vote, leaders_end).await;
+    }
+
+    /// Stops all replicas of this node for good. The leader with this vote has another history, which ends at `leaders_end`.
+    pub(super) async fn stop_diverged(&self, group: &Group, vote: Vote, leaders_end: u64) {
+        let own_end = group.raft().metrics().borrow_watched().last_log_index.unwrap_or_default();
+        let longer = if own_end >= leaders_end { "this node's" } else { "the leader's" };
         let why = format!(
-            "node {} leads {} without writes that were acknowledged up to entry {}; probably a node was started with an older copy \
-             of its data folder. This node has these writes: keep its data folder, and see \"Lost writes\" in the guide",
-            append.vote.leader_id.node_id,
+            "node {} leads {} without writes that were acknowledged up to entry {own_end}; probably a node was started with an older \
+             copy of its data folder. This node has these writes: keep its data folder. The leader has {leaders_end} entries, so the \
+             longer history is {longer}. Stop the clients, and see \"Lost writes\" in the guide",
+            vote.leader_id.node_id,
             name(group.id),
-            applied.index()
         );
         tracing::error!(reason = why, "this node stops");
         let (groups, engine, mut batch) = (self.all(), self.context.engine.as_ref(), Batch::default());
@@ -63,6 +71,13 @@ impl RaftGroups {
             tracing::error!(reason = %e, "cannot record why this node stops; copy its data folder before a restart");
         }
         join_all(groups.iter().map(|group| stop_raft(group))).await;
+    }
+}
+
+impl RaftGroups {
+    /// Whether this node has stopped with writes that the others lack.
+    pub fn has_diverged(&self) -> bool {
+        divergence(self.context.engine.as_ref()).is_ok_and(|why| why.is_some())
     }
 }
 

@@ -10,6 +10,7 @@ use super::details::NodeDetails;
 use super::membership::ConfirmedMembers;
 use super::status::NodeStats;
 use super::stored::{LogId, Vote};
+use super::term_marks::TermMark;
 use super::wire::{
     AppendRequest, AppendResponse, SnapshotMeta, TransferError, TransferRequest, VoteRequest, VoteResponse,
 };
@@ -56,6 +57,12 @@ pub(super) enum Request {
     Authority,
     /// Waits until the replica has applied this entry.
     AwaitApplied(LogId),
+    /// Comes before the first append of a leader. `last_index` is the end of its log.
+    TermMarks {
+        vote: Vote,
+        marks: Vec<TermMark>,
+        last_index: u64,
+    },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -63,7 +70,7 @@ pub(super) enum Response {
     AppendEntries(AppendResponse),
     /// The response to `Vote` and `PreVote`.
     Vote(VoteResponse),
-    /// The response to `SnapshotChunk`, `Digest`, `Acknowledged`, `BackUp` and `AwaitApplied`.
+    /// The response to `SnapshotChunk`, `Digest`, `Acknowledged`, `BackUp`, `AwaitApplied` and `TermMarks`.
     Done,
     /// Checksum of the last chunk that has arrived.
     SnapshotProgress(Option<[u8; 32]>),
@@ -126,6 +133,7 @@ pub fn request_kind(request: &[u8]) -> Option<&'static str> {
         Request::Digest(_) => "digest",
         Request::Acknowledged { .. } => "acknowledged",
         Request::AwaitApplied(_) => "applied",
+        Request::TermMarks { .. } => "marks",
         Request::BackUp => "backup",
         Request::Scrubs => "scrubs",
         Request::Api(_) => "api",

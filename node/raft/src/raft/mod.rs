@@ -43,6 +43,7 @@
 
 mod archive;
 mod authority;
+mod boot_time;
 mod catalog_lease;
 mod catch_up;
 mod commit_delay;
@@ -78,6 +79,7 @@ mod state_machine;
 mod state_rows;
 mod status;
 pub(crate) mod stored;
+mod term_marks;
 #[cfg(test)]
 mod tests;
 mod transport;

@@ -9,10 +9,10 @@
 use std::future::Future;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, Either, select};
+use futures_util::future::{BoxFuture, Either, select, try_join};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt as _, Stream, StreamExt, TryFutureExt as _};
 use openraft::async_runtime::watch::WatchReceiver as _;
@@ -22,6 +22,7 @@ use openraft::raft::{
     AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
+use quorate_env::engine::Engine;
 use quorate_proto::GroupId;
 use tokio::time::Instant;
 
@@ -47,6 +48,7 @@ pub(super) type RpcError = RPCError<TypeConfig>;
 
 /// Creates the clients of one group.
 pub(super) struct NetworkFactory {
+    pub(super) engine: Arc<dyn Engine>,
     pub(super) transport: Arc<dyn Transport>,
     pub(super) node: u64,
     pub(super) group: GroupId,
@@ -60,7 +62,17 @@ impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
     async fn new_client(&mut self, target: u64, _: &openraft::impls::EmptyNode) -> PeerClient {
         let (transport, shared) = (Arc::clone(&self.transport), Arc::clone(&self.shared));
         let metrics = Arc::clone(&self.metrics);
-        PeerClient { transport, node: self.node, group: self.group, target, shared, metrics, last_heartbeat: None }
+        PeerClient {
+            engine: Arc::clone(&self.engine),
+            transport,
+            node: self.node,
+            group: self.group,
+            target,
+            shared,
+            metrics,
+            last_heartbeat: None,
+            has_marks: AtomicBool::new(false),
+        }
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, node: &openraft::impls::EmptyNode) -> PeerClient {
@@ -70,6 +82,7 @@ impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
 
 /// Sends requests to the replica on the node `target`.
 pub(super) struct PeerClient {
+    pub(super) engine: Arc<dyn Engine>,
     pub(super) transport: Arc<dyn Transport>,
     pub(super) node: u64,
     pub(super) group: GroupId,
@@ -78,6 +91,8 @@ pub(super) struct PeerClient {
     pub(super) metrics: SenderMetrics,
     /// When this client has sent its last heartbeat, or was created. `None` if it sends entries.
     pub(super) last_heartbeat: Option<Instant>,
+    /// Whether the peer has got this leader's [marks](super::term_marks). A client serves one term.
+    pub(super) has_marks: AtomicBool,
 }
 
 impl PeerClient {
@@ -127,6 +142,18 @@ impl PeerClient {
         if let Response::Vote(response) = response { Ok(response.into()) } else { Err(unexpected_response(response)) }
     }
 
+    /// Queues the marks before it returns, unless the peer has them. A peer of the previous release answers that it cannot read them.
+    fn send_marks(&self, vote: Vote, timeout: Duration) -> impl Future<Output = Result<(), RpcError>> + Send {
+        let request = if self.has_marks.load(Ordering::Relaxed) { None } else { self.term_marks(vote) };
+        let response = request.map(|request| self.call(RPCTypes::AppendEntries, &request, timeout));
+        async move {
+            if let Some(response) = response {
+                response.await?;
+            }
+            Ok(())
+        }
+    }
+
     /// Queues the append before it returns.
     fn append(
         &self,
@@ -136,11 +163,14 @@ impl PeerClient {
         let vote = append.vote;
         let previous = append.prev_log_id;
         let last = append.last_log_id();
+        let marks_sent = self.send_marks(vote, timeout);
         let response = self.call(RPCTypes::AppendEntries, &Request::AppendEntries(append.into()), timeout);
         async move {
-            let response = response.await?;
+            let response = try_join(marks_sent, response).await?.1;
             self.check_conflict(vote, previous, &response, timeout).await?;
             let Response::AppendEntries(response) = response else { return Err(unexpected_response(response)) };
+            // Only a running replica answers like this, so it has compared the marks, too.
+            self.has_marks.store(true, Ordering::Relaxed);
             let result = response.into_result(previous, last);
             result.ok_or_else(|| network_error("the peer reported a conflict at the start of the log"))
         }
@@ -269,6 +299,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        self.send_marks(vote, option.soft_ttl()).await?;
         self.send_first_entries(vote, option.soft_ttl()).await?;
         let sent = pin!(self.send_snapshot(vote, snapshot, option.soft_ttl()));
         match select(sent, pin!(cancel)).await {

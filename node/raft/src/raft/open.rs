@@ -145,6 +145,7 @@ impl RaftGroups {
     }
 
     async fn open(options: Options) -> Result<Arc<Self>, OpenError> {
+        super::boot_time::resume_clock(options.engine.as_ref(), &options.clock)?;
         let store = StoreInfo::open(&options)?;
         if let Some(why) = divergence(options.engine.as_ref())? {
             return Err(OpenError::Damaged(why));
@@ -357,7 +358,14 @@ pub(super) async fn open_replica(
     let transport = Arc::clone(&context.transport);
     let log = LogStore::new(Arc::clone(&context.engine), id).with_shared(Arc::clone(shared));
     let (shared, metrics) = (Arc::clone(shared), SenderMetrics::default());
-    let network = NetworkFactory { transport, node: context.node, group: id, shared, metrics: Arc::clone(&metrics) };
+    let network = NetworkFactory {
+        engine: Arc::clone(&context.engine),
+        transport,
+        node: context.node,
+        group: id,
+        shared,
+        metrics: Arc::clone(&metrics),
+    };
     let raft = Raft::new(context.node, Arc::clone(&context.config), network, log, state_machine.clone()).await;
     let raft = raft.map_err(|e| e.to_string())?;
     drop(metrics.set(raft.metrics()));

@@ -81,6 +81,7 @@ pub fn copy_replica(from: &dyn Engine, to: &dyn Engine, group: GroupId) -> Resul
         MetaKey::DeletedLog(group),
         MetaKey::MigratedLog(group),
         MetaKey::FirstEntries(group),
+        MetaKey::TermMarks(group),
     ];
     let (log, state) = (keys::log_range(group, 0, None), keys::generations(group, 0, None));
     let mut deletions = Batch::default();

@@ -20,7 +20,7 @@ impl RaftGroups {
     pub fn serve(self: &Arc<Self>, group: GroupId, request: &[u8]) -> impl Future<Output = Vec<u8>> + Send + use<> {
         let groups = Arc::clone(self);
         let request = codec::decode::<Request>(request);
-        let is_append = matches!(request, Ok(Request::AppendEntries(_)));
+        let is_append = matches!(request, Ok(Request::AppendEntries(_) | Request::TermMarks { .. }));
         let response = async move {
             let response = match (groups.group(group), request) {
                 (Ok(group), Ok(request)) => groups.handle(&group, request).await,
@@ -114,6 +114,10 @@ impl RaftGroups {
             }
             Request::Acknowledged { vote, last } => {
                 self.check_acknowledged(group, vote.into(), last.into()).await;
+                Response::Done
+            }
+            Request::TermMarks { vote, marks, last_index } => {
+                self.compare_term_marks(group, vote.into(), marks, last_index).await;
                 Response::Done
             }
             Request::AwaitApplied(log_id) => self.answer_when_applied(group, log_id.into()).await,

@@ -28,6 +28,7 @@ use super::snapshot::{SnapshotData, SnapshotWriter, generation_range};
 use super::snapshot_sender::OutgoingSnapshot;
 use super::spare_followers::FollowerOrder;
 use super::state_rows::{AppliedState, StateRows};
+use super::term_marks::TermMark;
 use super::type_config::{LogEntry, LogId, Membership, Snapshot, SnapshotMeta, TypeConfig, Vote, name};
 
 const BATCH_ENTRIES_MAX: usize = 64;
@@ -60,6 +61,7 @@ pub(super) struct GroupShared {
     check: Mutex<Option<(u64, StateRows)>>,
     /// The first entry of each of the last leaders ([`super::divergence`]).
     pub(super) first_entries: Mutex<Vec<LogId>>,
+    pub(super) term_marks: Mutex<Vec<TermMark>>,
     pub(super) followers: FollowerOrder,
     pub(super) outgoing_snapshot: OutgoingSnapshot,
     pub(super) recent_changes: RecentChanges,
@@ -140,6 +142,7 @@ impl StateMachineStore {
         shared.generation.store(applied.generation, Ordering::Relaxed);
         shared.recent_changes.reset(applied.index());
         shared.load_first_entries(engine.as_ref(), group)?;
+        shared.load_term_marks(engine.as_ref(), group)?;
         Ok(Self {
             engine,
             group,

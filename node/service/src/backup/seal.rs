@@ -33,7 +33,7 @@ pub enum SealError {
     #[error("{0} is encrypted; set the variable with the key (backup.key_env)")]
     NoKey(String),
     #[error(
-        "{0} is not encrypted, although there is a key; it was not written by this cluster, or before the key was set"
+        "{0} is not encrypted, although there is a key; it was not written by this cluster, or before the key was set. To read it, add none to backup.other_keys_env"
     )]
     NotEncrypted(String),
     #[error("cannot encrypt: no random numbers")]
@@ -53,9 +53,10 @@ impl BackupCipher {
         Self { secret: secret.map(|secret| secret.as_bytes().to_vec()), others: Vec::new() }
     }
 
+    /// With `None` among them, parts that are not encrypted open, too.
     #[must_use]
-    pub fn with_other_keys(self, secrets: impl IntoIterator<Item = String>) -> Self {
-        Self { others: secrets.into_iter().map(|secret| Self::new(Some(&secret))).collect(), ..self }
+    pub fn with_other_keys(self, secrets: impl IntoIterator<Item = Option<String>>) -> Self {
+        Self { others: secrets.into_iter().map(|secret| Self::new(secret.as_deref())).collect(), ..self }
     }
 
     /// The key with this [id](Self::key_id).

@@ -3,17 +3,20 @@
 //! A change of bindings sends them to the shards itself. This job covers a change that was interrupted, a shard that was down or is
 //! new, and a catalog that has lost entries in a recovery. After a resume, it also wakes the steps that did not fit into one entry.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::shard::ShardCommand;
+use quorate_proto::views::NoticeDetails;
 use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::{GroupState, Groups, Unavailable};
 use quorate_statemachine::catalog::restore::missing_rules;
-use quorate_statemachine::catalog::{bindings, pauses};
+use quorate_statemachine::catalog::{bindings, pauses, read};
 use quorate_statemachine::shard::rules;
 use quorate_statemachine::store::Fatal;
 
+use super::notices::{NO_AGENT, tell_owners};
 use crate::runner::{Job, JobScope, NextRound};
 
 pub struct RepairRules<'a> {
@@ -21,6 +24,38 @@ pub struct RepairRules<'a> {
     pub shard: GroupId,
     /// How often bindings had changed at the last comparison.
     pub compared: Option<u64>,
+    /// The organizations and processes whose owners this leader has told that steps have no agents.
+    pub told: BTreeSet<(String, String)>,
+}
+
+impl RepairRules<'_> {
+    /// Each new leader of the first shard tells the owners again, so no crash loses the notice.
+    async fn report_missing_agents(&mut self) -> Result<(), String> {
+        let notices = {
+            let catalog = self.groups.local_state(GroupId::Catalog).map_err(|e| e.0)?;
+            notices_of_missing_agents(&catalog).map_err(|e| e.0)?
+        };
+        for (process, tell) in notices {
+            if !self.told.contains(&process) {
+                self.groups.change(self.shard, tell).await?;
+                self.told.insert(process);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn notices_of_missing_agents(catalog: &GroupState) -> Result<BTreeMap<(String, String), Command>, Fatal> {
+    let mut notices = BTreeMap::new();
+    for (org, process, row) in bindings::all(catalog)? {
+        let access = &row.bindings.rules.access;
+        let is_retired = read::head(catalog, &org, &process)?.is_some_and(|head| head.retired);
+        if !is_retired && !bindings::steps_without_agents(catalog, &org, &process, access)?.is_empty() {
+            let tell = tell_owners(NO_AGENT, &org, &process, access, NoticeDetails::default());
+            notices.insert((org, process), tell);
+        }
+    }
+    Ok(notices)
 }
 
 impl Job for RepairRules<'_> {
@@ -39,6 +74,9 @@ impl Job for RepairRules<'_> {
             return Ok(NextRound::Later);
         }
         let has_proposed = repair(self.groups, self.shard).await.map_err(|e| e.0)?;
+        if self.shard == GroupId::Shard(0) {
+            self.report_missing_agents().await?;
+        }
         self.compared = changes;
         Ok(if has_pause_work && has_proposed { NextRound::Now } else { NextRound::Later })
     }

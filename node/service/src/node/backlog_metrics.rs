@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use agentprocess::time::Timestamp;
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::DescriptorEncoder;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
+use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::gauge::ConstGauge;
 use quorate_env::clock::Clock;
 use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::RaftGroups;
@@ -78,7 +80,13 @@ impl Collector for BacklogMetrics {
             let values = shards.iter().filter_map(|(group, state)| Some((group_name(*group), value(state, now).ok()?)));
             encode_gauges(&mut encoder, name, help, "group", values)?;
         }
-        Ok(())
+        let help = "The jump of the system clock that this node ignores, in milliseconds";
+        ConstGauge::new(self.clock.set_by_ms()).encode(encoder.encode_descriptor(
+            "clock_jump_ms",
+            help,
+            None,
+            MetricType::Gauge,
+        )?)
     }
 }
 

@@ -74,7 +74,7 @@ pub(super) fn start(shared: JobDependencies, runner: &Runner, stop: &Cancellatio
         |shard| webhooks::Webhooks::new(api, &node.webhooks, shard, webhooks::WAITING_MAX),
         |shard| notices::Notices::new(groups, shard_number(shard), &node.notices, &node.definitions),
         |shard| retention::Deletion { retention: &node.retention, shard: shard_number(shard), cursors: retention::FileCursors::default() },
-        |shard| rules::RepairRules { groups, shard, compared: None },
+        |shard| rules::RepairRules { groups, shard, compared: None, told: [].into() },
         |shard| deputies::Deputies { groups, clock, shard },
         |shard| crate::jobs::limits::ResolveReservations { api, shard, after: None },
         |shard| approvals::Approvals { groups, clock, organizations: &node.notices.organizations, shard, reviewer: approvals::Reviewer::default() },

@@ -80,7 +80,9 @@ impl Node {
         self.groups.announce_rejoin();
         let mut progress = ReasonLogger::default();
         loop {
-            if self.groups.is_refused() {
+            if self.groups.has_diverged() {
+                progress.wait("this node keeps its data", "it has writes that the others lack".to_owned()).await;
+            } else if self.groups.is_refused() {
                 let reason = match cluster.member.ask_if_unneeded().await {
                     Ok(Removal::MayRejoin) => return,
                     Ok(Removal::Final) => {

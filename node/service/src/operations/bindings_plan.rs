@@ -10,7 +10,7 @@ use quorate_proto::bindings::{Access, Principal, RunRules};
 use quorate_proto::catalog::{ImportDraft, SetBindings};
 use quorate_proto::{Caller, CallerKind, Code, Refusal};
 use quorate_raft::groups::GroupState;
-use quorate_statemachine::catalog::read::{self, VersionRow};
+use quorate_statemachine::catalog::read;
 use quorate_statemachine::catalog::{agent_keys, bindings, refuse_changed_draft};
 use quorate_statemachine::rights;
 use quorate_statemachine::store::Fatal;
@@ -146,9 +146,7 @@ impl Operations {
             bindings: wanted.bindings,
             changes: applied.changes.clone(),
         };
-        let plan = CheckedChange::new(catalog, caller, set)?;
-        applied.warnings.extend(open_older_versions(catalog, org, &process, &plan.set.bindings.rules)?);
-        Ok(plan)
+        CheckedChange::new(catalog, caller, set)
     }
 
     /// A header gives its secret away, so the settings must name the host.
@@ -299,27 +297,6 @@ fn refuse_lost_bindings(
         return Err(OperationError::new(Code::Conflict, message));
     }
     Ok(())
-}
-
-/// Warns of older versions that are not retired, since without controls everybody can start them.
-pub(super) fn open_older_versions(
-    catalog: &GroupState,
-    org: &str,
-    latest: &Process,
-    rules: &RunRules,
-) -> Result<Vec<String>, Fatal> {
-    if rules.controls.is_strict() || rules.four_eyes.is_empty() {
-        return Ok(Vec::new());
-    }
-    let name = &latest.name;
-    let warning = |VersionRow { number, process, retired, .. }| {
-        let step = file::avoided_step(rules, latest, &process).filter(|_| !retired)?;
-        Some(format!(
-            "four_eyes.{step}: a requester can still start version {number}, and so avoid this step; add a gate that needs it, or run \
-             quorate process retire {name} --version {number}"
-        ))
-    };
-    Ok(read::versions(catalog, org, name, None, VERSIONS_MAX)?.into_iter().filter_map(warning).collect())
 }
 
 /// A machine may publish, but only people change bindings (ACCESS).

@@ -1,22 +1,18 @@
 //! What happens before the rules of a process get weaker: its owners are told, and a protected process needs a second person.
 
-use agentprocess::time::Timestamp;
 use quorate_model::admin::Applied;
 use quorate_model::bindings::{BindingsFile, changed_steps, weaker_rules};
 use quorate_proto::catalog::{CatalogCommand, CatalogReply, ChangeId, SetBindings};
-use quorate_proto::shard::{Notification, ShardCommand};
 use quorate_proto::views::NoticeDetails;
-use quorate_proto::{Caller, CallerKind, Code, Command, GroupId, Refusal, RunId, ShardedId};
+use quorate_proto::{Caller, CallerKind, Code, GroupId, Refusal};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::bindings::{self, Proposal};
 use quorate_statemachine::catalog::read;
 use quorate_statemachine::rights;
-use quorate_statemachine::shard::run::notices::Receivers;
-use quorate_views::View as _;
 
 use super::present_bindings::PresentBindings;
 use super::{OperationError, Operations};
-use crate::jobs::notices::WEAKER_RULES;
+use crate::jobs::notices::{WEAKER_RULES, tell_owners};
 
 /// A checked change of bindings, or a new version, or both.
 pub(super) struct CheckedChange {
@@ -141,24 +137,14 @@ impl Operations {
         plan: &CheckedChange,
         is_protected: bool,
     ) -> Result<(), OperationError> {
-        let Receivers { groups, people } = Receivers::owners(&plan.before.bindings.rules.access);
         let details = NoticeDetails {
             protected: Some(is_protected),
             weaker: Some(plan.weaker.clone()),
             ..NoticeDetails::by(caller)
         };
-        let notice = Notification {
-            kind: WEAKER_RULES.to_owned(),
-            at: Timestamp::default(),
-            org: caller.org.clone(),
-            run: RunId(ShardedId { shard: 0, random: [0; 10] }),
-            process: plan.set.process.clone(),
-            step: String::new(),
-            groups,
-            people,
-            details: details.into_json(),
-        };
-        self.api.groups().propose(GroupId::Shard(0), Command::Shard(ShardCommand::Tell(Box::new(notice)))).await??;
+        let access = &plan.before.bindings.rules.access;
+        let tell = tell_owners(WEAKER_RULES, &caller.org, &plan.set.process, access, details);
+        self.api.groups().propose(GroupId::Shard(0), tell).await??;
         Ok(())
     }
 }

@@ -11,7 +11,7 @@ use quorate_statemachine::catalog::roles::issues as role_issues;
 use quorate_statemachine::catalog::{bindings, executed, read, refuse_changed_draft};
 use quorate_statemachine::store::Fatal;
 
-use super::bindings_plan::{Target, open_older_versions, refuse_machine};
+use super::bindings_plan::{Target, refuse_machine};
 use super::draft_bindings::{joint_hash, refuse_unseen_bindings};
 use super::drafts::no_draft;
 use super::present_bindings::PresentBindings;
@@ -66,10 +66,7 @@ impl Operations {
         let version = self.version(&caller.org, process, version).await?;
         let groups = version.roles.values().chain(&version.escalations);
         // Only a new version gets the role bindings of this request.
-        let mut warnings = if created { self.unseen_groups(&catalog, &caller.org, groups)? } else { Vec::new() };
-        if let Some(row) = read::draft(&catalog, &caller.org, process)?.filter(|_| created) {
-            warnings.extend(open_older_versions(&catalog, &caller.org, &row.draft.process, &bindings.rules)?);
-        }
+        let warnings = if created { self.unseen_groups(&catalog, &caller.org, groups)? } else { Vec::new() };
         Ok(Published { created, version, warnings, changes, unapproved_writes })
     }
 
@@ -153,13 +150,15 @@ impl Operations {
             present.file.bindings.rules.controls.first_version = read.bindings.rules.controls.first_version;
         }
         let latest = present.latest.as_ref().map_or((0, 0), |latest| (latest.number, latest.mapping));
+        let rules = &present.file.bindings.rules;
+        let depends_on_version = rules.controls.is_strict() || !rules.four_eyes.is_empty();
         Ok(CatalogCommand::SetBindings(Box::new(SetBindings {
             org: caller.org.clone(),
             process: process.to_owned(),
             by: caller.id.clone(),
             // Fails if the process has got other bindings since the check above.
             seen_number: Some(present.number),
-            seen_version: present.file.bindings.rules.controls.is_strict().then_some(latest),
+            seen_version: depends_on_version.then_some(latest),
             publish: Some(draft.hash),
             roles,
             escalations,

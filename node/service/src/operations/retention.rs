@@ -61,7 +61,7 @@ impl Operations {
         self.change_pause(caller, id, command).await
     }
 
-    /// Ends the pause of deletion in all organizations, and confirms that the time of this node is right. Also releases a
+    /// Ends the pause of deletion in all organizations, and confirms that the system clock of this node is right. Also releases a
     /// cluster that is held after a restore.
     pub async fn resume_deletion(
         &self,
@@ -78,7 +78,7 @@ impl Operations {
         caller: &ServerOperator,
         id: ChangeId,
     ) -> Result<DeletionStatus, OperationError> {
-        let (org, by, now) = (caller.org.clone(), caller.id.clone(), self.api.clock().now());
+        let (org, by, now) = (caller.org.clone(), caller.id.clone(), self.api.clock().system_now());
         self.change_pause(caller, id, CatalogCommand::ResumeDeletion { org, by, now }).await
     }
 

@@ -18,7 +18,7 @@ use quorate_cli::client::connection::base_url;
 use reqwest::Url;
 
 use super::config::take_config;
-use crate::config::Config;
+use crate::config::{Config, NONE};
 use certificates::{Authority, CertificateAndKey};
 use identities::Identities;
 use settings::{BACKUP_KEY, Settings, is_loopback};
@@ -33,7 +33,8 @@ const NODES_MAX: usize = 9;
 /// The variable PAGES_SECRET must hold the secret of the client quorate-pages at your OpenID provider.
 ///
 ///   quorate config init --url https://quorate.example.com --node 10.0.0.1,10.0.0.2,10.0.0.3 \
-///     --certificate web.pem --key web.key --issuer https://login.example.com/realms/acme --organization acme
+///     --certificate web.pem --key web.key --issuer https://login.example.com/realms/acme --organization acme \
+///     --backup s3://my-bucket/quorate
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Init {
@@ -54,9 +55,9 @@ pub(super) struct Init {
     behind_proxy: bool,
     #[command(flatten)]
     identities: Identities,
-    /// Store an encrypted backup here, such as s3://my-bucket/quorate
+    /// Store an encrypted backup here, such as s3://my-bucket/quorate. With `none`, the cluster has no backup
     #[arg(long, value_name = "URL")]
-    backup: Option<String>,
+    backup: String,
     /// The folder to create
     #[arg(long, value_name = "DIR", default_value = DEFAULT_FOLDER)]
     folder: PathBuf,
@@ -88,7 +89,7 @@ impl Init {
             url: &url,
             nodes: &self.nodes,
             has_tls: !self.behind_proxy,
-            backup: self.backup.as_deref(),
+            backup: Some(self.backup.as_str()).filter(|url| *url != NONE),
             auth: &auth.text,
         };
         if let Err(error) = self.write(&folder, &settings, auth.secrets) {
@@ -126,7 +127,7 @@ impl Init {
         write_pair(folder, "ca", &authority.pair)?;
         let web = self.web_certificate(folder, settings)?;
         let cluster_secret = random_secret();
-        secrets.extend(self.backup.is_some().then(|| (BACKUP_KEY.to_owned(), random_secret())));
+        secrets.extend(settings.backup.is_some().then(|| (BACKUP_KEY.to_owned(), random_secret())));
         let variables: Vec<_> = secrets.iter().map(|(name, value)| format!("{name}='{value}'\n")).collect();
         for (index, node) in self.nodes.iter().enumerate() {
             let own = folder.join(node);

@@ -54,7 +54,10 @@ impl Settings<'_> {
         } else {
             "#trusted_proxies: [10.0.0.0/8]".to_owned()
         });
-        lines.extend(self.backup.map(|url| format!("backup: {{ url: {}, key_env: {BACKUP_KEY} }}", quote(url))));
+        lines.push(match self.backup {
+            Some(url) => format!("backup: {{ url: {}, key_env: {BACKUP_KEY} }}", quote(url)),
+            None => format!("backup: {}", crate::config::NONE),
+        });
         let join: Vec<_> = self.nodes.iter().map(|node| address(node, PEER_PORT)).collect();
         lines.extend([
             "\ncluster:".to_owned(),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
-use agentprocess::{FieldType, Process};
+use agentprocess::{FieldType, Process, Step};
 use quorate_model::bindings::{set_threshold, typed_value};
 use quorate_proto::bindings::{Bindings, Principal, RunRules, SCHEDULED, Schedule};
 use quorate_proto::condition::{Comparison, Condition, Relation};
@@ -44,7 +44,7 @@ pub(super) fn comparable(process: &Process, clock: &Clock) -> Vec<ComparableFiel
 }
 
 /// What the forms for rights and approvals send if nobody changes them. Only the form that was `sent` keeps its answers.
-pub(super) fn filled(rules: &RunRules, sent: &FormData) -> FormData {
+pub(super) fn filled(rules: &RunRules, process: &Process, sent: &FormData) -> FormData {
     let mut form = sent.clone();
     let access = &rules.access;
     if sent.one("edit") != Some("rights") {
@@ -61,10 +61,10 @@ pub(super) fn filled(rules: &RunRules, sent: &FormData) -> FormData {
         rules.controls.withdraw_at.iter().for_each(|step| form.add("withdraw_at".to_owned(), step.clone()));
     }
     if sent.one("edit") != Some("approvals") {
+        for step in process.steps.iter().filter(|step| excludes_requester(rules, step)) {
+            form.add("requester".to_owned(), step.id.clone());
+        }
         for (step, rule) in &rules.four_eyes {
-            if rule.requester {
-                form.add("requester".to_owned(), step.clone());
-            }
             rule.approvers_of.iter().for_each(|other| form.add(format!("approvers_of.{step}"), other.clone()));
         }
         rules.controls.one_by_one.iter().for_each(|step| form.add("one_by_one".to_owned(), step.clone()));
@@ -72,12 +72,16 @@ pub(super) fn filled(rules: &RunRules, sent: &FormData) -> FormData {
     form
 }
 
+fn excludes_requester(rules: &RunRules, step: &Step) -> bool {
+    rules.excludes_requester_by_default(step) || rules.four_eyes.get(&step.id).is_some_and(|rule| rule.requester)
+}
+
 /// An error says what to correct.
 pub(super) fn apply(bindings: &mut Bindings, process: &Process, sent: &FormData, clock: &Clock) -> Result<(), String> {
     let one = |name| sent.one(name).unwrap_or_default();
     match one("edit") {
         "rights" => set_rights(&mut bindings.rules, process, sent)?,
-        "approvals" => set_approvals(&mut bindings.rules, process, sent),
+        "approvals" => set_approvals(&mut bindings.rules, process, sent, clock)?,
         "threshold" => {
             let typed = sent.filled("amount").ok_or("Enter the new threshold.")?;
             set_threshold(&mut bindings.rules.controls.tools, one("threshold"), typed)?;
@@ -144,28 +148,51 @@ fn set_rights(rules: &mut RunRules, process: &Process, sent: &FormData) -> Resul
         list(name)
             .map(|list| Some(list).filter(|list| !list.is_empty() || sent.all("limited").iter().any(|it| it == name)))
     };
+    let has_calls = rules.has_calls();
     let access = &mut rules.access;
+    let was_open_to_agents = access.readers.is_none() && !access.agents.contains_key("*");
     (access.starters, access.readers, access.owners) = (limited("starters")?, limited("readers")?, list("owners")?);
     let agents = list("agents")?;
     if !agents.is_empty() {
         access.agents.insert("*".to_owned(), agents);
     } else if access.agents.get("*").is_some_and(|before| !before.is_empty()) {
         access.agents.remove("*");
+        if has_calls && !access.steps_without_agents(&process.steps).is_empty() {
+            return Err("This process makes calls, so name the agents that may work on it.".to_owned());
+        }
+    }
+    if has_calls && access.readers.is_none() && !was_open_to_agents {
+        // Further readers must not bring further agents.
+        access.agents.entry("*".to_owned()).or_default();
     }
     replace_steps(&mut rules.controls.withdraw_at, process, sent.all("withdraw_at"));
     Ok(())
 }
 
-fn set_approvals(rules: &mut RunRules, process: &Process, sent: &FormData) {
+fn set_approvals(rules: &mut RunRules, process: &Process, sent: &FormData, clock: &Clock) -> Result<(), String> {
     for step in process.steps.iter().filter(|step| step.kind_name() == "approve") {
-        let mut rule = rules.four_eyes.get(&step.id).cloned().unwrap_or_default();
-        rule.requester = sent.all("requester").contains(&step.id);
+        let before = rules.four_eyes.get(&step.id).cloned().unwrap_or_default();
+        let was_excluded = excludes_requester(rules, step);
+        let is_excluded = sent.all("requester").contains(&step.id);
+        let mut rule = before.clone();
+        if is_excluded != was_excluded {
+            rule.requester = is_excluded;
+        }
         replace_steps(&mut rule.approvers_of, process, sent.all(&format!("approvers_of.{}", step.id)));
-        if rule.requester || !rule.approvers_of.is_empty() || rules.four_eyes.contains_key(&step.id) {
-            rules.four_eyes.insert(step.id.clone(), rule);
+        if rule == before && is_excluded == was_excluded {
+            continue;
+        }
+        rules.four_eyes.insert(step.id.clone(), rule);
+        if is_excluded && !excludes_requester(rules, step) {
+            // An entry that has become empty would let her approve.
+            rules.four_eyes.remove(&step.id);
+        } else if !is_excluded && excludes_requester(rules, step) {
+            let title = clock.titles.step(&step.id);
+            return Err(format!("This process makes calls, so {title} excludes the requester if it excludes anybody."));
         }
     }
     replace_steps(&mut rules.controls.one_by_one, process, sent.all("one_by_one"));
+    Ok(())
 }
 
 fn condition(process: &Process, sent: &FormData, clock: &Clock) -> Result<Condition, String> {

@@ -50,7 +50,7 @@ struct Page {
     rights: Vec<String>,
     four_eyes: Vec<String>,
     /// A warning if requesters can approve their own runs.
-    self_approval: Option<String>,
+    self_approval: Vec<String>,
     writes: WritingTools,
     /// All sentences of each rule for actions, also of those that only older versions use.
     actions: Vec<Vec<String>>,
@@ -160,7 +160,7 @@ impl Page {
             timed: timed.map(|field| (field.name.clone(), titles.field(&field.name))).collect(),
             zone: sent.one("zone").unwrap_or(clock.zone_name()).to_owned(),
             people: form::address_list(web, visitor, &declared).await,
-            form: rule_forms::filled(&bindings.rules, sent),
+            form: rule_forms::filled(&bindings.rules, process, sent),
             issues: Vec::new(),
             preview: None,
         }

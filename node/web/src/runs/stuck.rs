@@ -70,6 +70,10 @@ impl Cause {
                 "Nobody can do it",
                 format!("The group “{group}” has no members. Add people to it at your identity provider, or reassign its work."),
             ),
+            "no_agent" => (
+                "No agent may do it",
+                "The bindings of these processes lack agents for some steps. Name them in access.agents, and the runs go on.".to_owned(),
+            ),
             "no_approver" => (
                 "Nobody may approve",
                 "Each known assignee, or the delegate of an absent one, is an auditor or is excluded by a rule. Reassign the work."

@@ -295,7 +295,7 @@ fn raise_feature_level(
     if let Some((node, _)) = nodes.iter().find(|(node, row)| !row.removed && !supporting.contains(node)) {
         return Ok(Err(conflict(format!("Node {node} may not support feature level {level}."))));
     }
-    store.put(Key::FeatureLevel.encode(), codec::encode(&level));
+    crate::replay::raise_catalog(store, level)?;
     Ok(Ok(CatalogReply::Node { node: 0 }))
 }
 

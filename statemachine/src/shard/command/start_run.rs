@@ -101,11 +101,15 @@ pub(super) fn execute(
 
 /// Refuses a version that escapes the present rules (GATES). Rules name step ids, which an older version may lack.
 fn check_version(call: &Call, change: &Change) -> Result<(), CommandError> {
-    let controls = &call.rules(&change.head.process)?.controls;
+    let rules = call.rules(&change.head.process)?;
+    let controls = &rules.controls;
     let version = change.head.version;
     if version < controls.first_version {
-        let lacks_gate = controls.all_gates().keys().any(|step| change.process().step_index(step).is_none());
-        if lacks_gate || controls.protected || !call.manages(&change.head)? {
+        let lacks = |step: &str| change.process().step_index(step).is_none();
+        let lacks_gate = controls.all_gates().keys().any(|step| lacks(step));
+        let lacks_four_eyes =
+            rules.steps_with_four_eyes().any(lacks) && crate::replay::STARTS_NEED_FOUR_EYES.applies(call.store)?;
+        if lacks_gate || lacks_four_eyes || controls.protected || !call.manages(&change.head)? {
             let message =
                 format!("The rules of this process are for a later version than {version}. Start the latest version.");
             return Err(refuse::forbidden(&message).into());

@@ -51,7 +51,7 @@ pub enum ExclusionReason {
     Named(String),
     /// The person has chosen the assignee. See `choosers`.
     Chooser,
-    /// She has corrected an action that the approval shows, and the process has `protected: full`.
+    /// She has corrected an action that the approval shows, and the process is protected.
     Corrector,
 }
 
@@ -93,7 +93,7 @@ impl ExcludedPeople {
         step: StepIndex,
         is_deputy: bool,
     ) -> Result<Self, Fatal> {
-        let rules = rules::get(store, &head.org, &head.process)?.with_tier_exclusions();
+        let rules = with_implied_exclusions(store, head, process, rules::get(store, &head.org, &head.process)?)?;
         let approval = approval_of(store, head, process, step)?;
         let Self(mut people) = Self::by_rules(store, head, process, &rules, step, is_deputy)?;
         if let Some(renewed) = approval.filter(|approval| *approval != step) {
@@ -201,11 +201,28 @@ impl ExcludedPeople {
     }
 }
 
+/// Adds the exclusions that no entry of `four_eyes` states: the requester of a live run with calls, and the approvers of other tiers.
+pub(crate) fn with_implied_exclusions(
+    store: &dyn Read,
+    head: &Head,
+    process: &Process,
+    mut rules: RunRules,
+) -> Result<RunRules, Fatal> {
+    if rules.has_calls() && !head.test && replay::REQUESTER_EXCLUDED.applies(store)? {
+        for step in &process.steps {
+            if rules.excludes_requester_by_default(step) {
+                rules.four_eyes.entry(step.id.clone()).or_default().requester = true;
+            }
+        }
+    }
+    Ok(rules.with_tier_exclusions())
+}
+
 pub(crate) fn is_approval(process: &Process, step: StepIndex) -> bool {
     process.steps.get(step).is_some_and(|step| matches!(step.kind, StepKind::Approve { .. }))
 }
 
-/// Whether people may not approve a value that they have typed, as under `protected: full`.
+/// Whether people may not approve a value that they have typed, as in a protected process.
 pub(crate) fn excludes_correctors(store: &dyn Read, rules: &RunRules) -> Result<bool, Fatal> {
     Ok(rules.controls.protected && rules.second_person && replay::CORRECTORS_EXCLUDED.applies(store)?)
 }
@@ -248,7 +265,7 @@ pub(crate) fn record_rule(change: &mut Change, step: StepIndex, decider: &Caller
     if number == 0 || !replay::WIDE_FOUR_EYES.applies(change.store)? {
         return Ok(());
     }
-    let rules = rules.with_tier_exclusions();
+    let rules = with_implied_exclusions(change.store, &change.head, change.process(), rules)?;
     let id = &change.process().steps[step].id;
     let needs_address = rules.controls.excluded.get(id).is_some_and(|rule| !rule.people_in.is_empty());
     let rule = HeldRule {
@@ -316,12 +333,14 @@ pub(crate) fn forget_names(store: &mut dyn Store, head: &Head) -> Result<(), Fat
 }
 
 /// Keeps the list of the processes with exclusions.
-pub(crate) fn rules_changed(store: &mut dyn Store, org: &str, process: &str, rules: &RunRules) {
-    if rules.clone().with_tier_exclusions().four_eyes.is_empty() && !rules.second_person {
-        store.delete(key(org, process));
-    } else {
+pub(crate) fn rules_changed(store: &mut dyn Store, org: &str, process: &str, rules: &RunRules) -> Result<(), Fatal> {
+    let excludes_requesters = rules.has_calls() && replay::REQUESTER_EXCLUDED.applies(store)?;
+    if excludes_requesters || rules.second_person || !rules.clone().with_tier_exclusions().four_eyes.is_empty() {
         store.put(key(org, process), Vec::new());
+    } else {
+        store.delete(key(org, process));
     }
+    Ok(())
 }
 
 fn key(org: &str, process: &str) -> Vec<u8> {

@@ -127,7 +127,7 @@ impl<'a> Respondent<'a> {
                     replay::level_6::renewed_tier(Facts::of(change), rules, step, pending.question.as_ref(), caller)?;
                 person.excluded_from_approval = tier.map(ExclusionReason::Approver);
             }
-            recorded_rules = rules_for_auditors(change, rules, &approvals, caller);
+            recorded_rules = rules_for_auditors(change, rules, &approvals, caller)?;
         }
         let is_approval = pending.kinds == [QuestionKind::Approval];
         let rules = Rules {
@@ -332,8 +332,8 @@ fn rules_for_auditors(
     rules: &RunRules,
     approvals: &BTreeMap<StepIndex, Scope>,
     caller: &Caller,
-) -> Object {
-    let rules = rules.clone().with_tier_exclusions();
+) -> Result<Object, Fatal> {
+    let rules = four_eyes::with_implied_exclusions(change.store, &change.head, change.process(), rules.clone())?;
     let mut shown = AnswerRules {
         protected: rules.controls.protected,
         second_person: rules.second_person,
@@ -352,5 +352,5 @@ fn rules_for_auditors(
             shown.four_eyes.0.push((id.clone(), rule));
         }
     }
-    shown.into_object()
+    Ok(shown.into_object())
 }

@@ -263,6 +263,10 @@ fn ranges(
             let processes = processes(sight, ready_by_process(org), None)?;
             processes.iter().map(|process| ready_range(org, process.as_deref(), after)).collect()
         }
+        StuckList::Ready { process } => {
+            let processes = processes(sight, ready_by_process(org), Some(process))?;
+            processes.iter().map(|process| ready_range(org, process.as_deref(), after)).collect()
+        }
         StuckList::Group(group) => items(sight, &Assigned::Group(group.clone()), None)?,
         StuckList::Assigned(WorkFilter { assigned, process, .. }) => {
             let mut ranges = Vec::new();

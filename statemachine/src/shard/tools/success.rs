@@ -8,6 +8,7 @@ use quorate_proto::views::RecordedRule;
 use quorate_views::Lenient;
 
 use super::{Calls, view};
+use crate::replay;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::journal::Journal;
 use crate::store::{Fatal, Read};
@@ -29,7 +30,11 @@ pub fn outcome(
     let Some(row) = calls.get(number) else { return Ok(CallOutcome::Unknown) };
     let begun = view::event_at(&Journal::new(store, token.run), row.begun)?;
     let ToolEvent::Begun { rule: Some(rule), .. } = begun else { return Ok(CallOutcome::Done) };
-    let Some(success) = RecordedRule::read_lenient(&rule).bound.success.get() else { return Ok(CallOutcome::Done) };
+    let rule = RecordedRule::read_lenient(&rule).bound;
+    if rule.pays_without_success() && replay::UNJUDGED_PAYMENTS.applies(store)? {
+        return Ok(CallOutcome::Unknown);
+    }
+    let Some(success) = rule.success.get() else { return Ok(CallOutcome::Done) };
     Ok(Condition::from_json(&success).map_or(CallOutcome::Unknown, |success| judge(&success, result, structured)))
 }
 

@@ -40,7 +40,7 @@ impl TestCluster {
             let ahead_ms = Arc::new(AtomicI64::new(ahead_ms));
             let offset = Arc::clone(&ahead_ms);
             let system = move || Timestamp(Clock::system().now().0 + offset.load(Ordering::Relaxed));
-            let clock = Arc::new(Clock::steady(system, SKEW_MS_MAX));
+            let clock = Arc::new(Clock::steady(quorate_env::clock::MachineClocks::with_system(system), SKEW_MS_MAX));
             let node = RaftNode::start_with(number, Arc::default(), Arc::clone(&clock), FeatureLevels::SERVED).await;
             let limits = HealthLimits { clock_skew_ms_max: SKEW_MS_MAX, ..HealthLimits::default() };
             cluster.controls.push(node.run_control(identity(number), &limits));

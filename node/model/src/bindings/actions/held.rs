@@ -44,18 +44,4 @@ impl Reader<'_> {
             self.issue(entry, "this tool is also in tools.propose; keep it in one place");
         }
     }
-
-    pub(super) fn warn_of_missing_success(&mut self, section: &Node<'_>, rules: &ToolRules) {
-        let lacking = rules.actions().filter(|bound| bound.rule.effect.success.0.is_empty());
-        let tools: Vec<_> = lacking.map(|bound| bound.tool).collect();
-        // Many tools need no such rule, so a server does not repeat this at each change.
-        if self.context.is_offline && !tools.is_empty() {
-            let message = format!(
-                "these tools have no rule of success, so each answer without isError counts as done: {}; add success to \
-                 those that report errors in ordinary answers",
-                tools.join(", ")
-            );
-            self.warn(section, message);
-        }
-    }
 }

@@ -93,7 +93,6 @@ impl Reader<'_> {
         }
         if holds_calls(self.context.process) {
             held::mark_own_routes(rules, &graph);
-            self.warn_of_missing_success(&section, rules);
         }
     }
 
@@ -151,6 +150,13 @@ impl Reader<'_> {
             effect: EffectRule { required, announce, action: Some(Box::new(action)), ..effect },
             ..ToolRule::default()
         };
+        if rule.view().pays_without_success() {
+            self.issue(
+                &node.get("success"),
+                "missing; a tool can refuse a payment in an ordinary answer, so say what a paid one has, as in \
+                 success: { /status: { equals: paid } }",
+            );
+        }
         Some((steps?.made_in, rule))
     }
 

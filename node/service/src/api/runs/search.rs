@@ -11,6 +11,7 @@ use quorate_model::admin::{self, FoundRun, RunQuery, StuckStep};
 use quorate_model::view;
 use quorate_proto::ask::{self, Ask, for_reader};
 use quorate_proto::{Caller, GroupId, JournalPart, PageSize, Refusal, RunId, StuckCause, StuckList, WorkFilter, codec};
+use quorate_statemachine::catalog::bindings;
 use quorate_statemachine::rights;
 use quorate_statemachine::rights::reads_everything;
 use quorate_statemachine::shard::refuse::run_not_found;
@@ -136,6 +137,8 @@ impl Api {
             ("stop_requested", StuckList::Cause(StuckCause::StopRequested)),
         ];
         lists.extend(groups.into_iter().map(|group| ("no_members", StuckList::Group(group))));
+        let processes = self.processes_without_agents(&reader.org).await?;
+        lists.extend(processes.into_iter().map(|process| ("no_agent", StuckList::Ready { process })));
         lists.extend([
             ("no_approver", StuckList::Cause(StuckCause::NoApprover)),
             ("blocked", StuckList::Cause(StuckCause::Blocked)),
@@ -168,6 +171,22 @@ impl Api {
             Ok::<_, Refusal>(admin::StuckCause { cause: cause.to_owned(), group, steps, has_more: next.is_some() })
         }));
         Ok(found.await?.into_iter().filter(|cause| !cause.steps.is_empty() || cause.has_more).collect())
+    }
+
+    async fn processes_without_agents(&self, org: &str) -> Result<Vec<String>, Refusal> {
+        if !self.groups.is_upgraded() {
+            return Ok(Vec::new());
+        }
+        self.read(GroupId::Catalog, |catalog| {
+            let mut found = Vec::new();
+            for (process, row) in bindings::of_org(catalog, org)? {
+                if !bindings::steps_without_agents(catalog, org, &process, &row.bindings.rules.access)?.is_empty() {
+                    found.push(process);
+                }
+            }
+            Ok(found)
+        })
+        .await
     }
 
     /// Groups that have work, but no known members.

@@ -6,7 +6,8 @@ use std::io::Read as _;
 use agentprocess::time::Timestamp;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
-use quorate_proto::{Caller, Code, GroupId, Refusal, codec};
+use quorate_proto::catalog::CatalogCommand;
+use quorate_proto::{Caller, Code, Command, GroupId, Refusal, codec};
 use quorate_statemachine::catalog::read::person;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -66,6 +67,13 @@ impl Api {
         let Some(known) = known.await?.filter(|known| digest(&known.groups) == signed) else { return Ok(None) };
         session.caller.groups.extend(known.groups);
         Ok(Some(session))
+    }
+
+    /// Ends all sessions of a person. A renewed session has had several cookies, and each of them must end.
+    pub async fn sign_out(&self, caller: &Caller) -> Result<(), Refusal> {
+        let command =
+            CatalogCommand::EndSessions { org: caller.org.clone(), by: caller.id.clone(), person: caller.id.clone() };
+        self.groups().propose(GroupId::Catalog, Command::Catalog(command)).await?.map(drop)
     }
 
     /// Signs the state of a sign-in that is not complete.

@@ -1,11 +1,11 @@
-//! A single node whose system clock is wrong for a while.
+//! A single node that has taken a wrong time, as after a boot with a wrong clock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use agentprocess::time::Timestamp;
 use futures_util::TryStreamExt as _;
-use quorate_env::clock::{Clock, system_time};
+use quorate_env::clock::{Clock, MachineClocks, system_time};
 use quorate_env::engine::memory::Memory;
 use quorate_proto::{GroupId, RunId};
 use quorate_raft::groups::Groups as _;
@@ -43,8 +43,10 @@ impl Node {
     fn start() -> Self {
         let ahead_ms = Arc::new(AtomicI64::new(0));
         let ahead = Arc::clone(&ahead_ms);
-        let clock =
-            Arc::new(Clock::steady(move || Timestamp(system_time().0 + ahead.load(Ordering::Relaxed)), u64::MAX));
+        let clock = Arc::new(Clock::steady(
+            MachineClocks::with_system(move || Timestamp(system_time().0 + ahead.load(Ordering::Relaxed))),
+            u64::MAX,
+        ));
         let groups = wait(RaftGroups::start(Options::alone(1, Arc::clone(&clock), Arc::new(Memory::new())))).unwrap();
         let server = TestServer::over(groups, clock);
         server.publish(&simple("p"));

@@ -40,7 +40,7 @@ use crate::standing::{CHAT, MAIL, ServiceState};
 
 pub use metrics::{NoticeMetrics, unsent_since};
 pub use plan::QUIET_TIME;
-pub(crate) use updates::{DRAFT_SUGGESTED, WEAKER_RULES};
+pub(crate) use updates::{DRAFT_SUGGESTED, NO_AGENT, WEAKER_RULES, tell_owners};
 
 use directory::{Directory, KnownPeople};
 use plan::{Audience, Changes, plan};

@@ -1,28 +1,35 @@
 //! Messages that ask for no single decision: many items were reassigned, a run has ended, somebody wants to stop one, or nobody may
 //! approve. They become part of the letter about work, if the receiver gets one at the same time.
 
+use agentprocess::time::Timestamp;
 use askama::Template;
 use quorate_env::delivery::{Item, Letter};
 use quorate_model::admin::{FoundRun, RunCalls};
 use quorate_model::view;
 use quorate_model::view::instruction::quoted;
 use quorate_model::view::shown::one_line as cut;
+use quorate_proto::bindings::Access;
 use quorate_proto::shard::Notification;
+use quorate_proto::shard::ShardCommand;
 use quorate_proto::views::NoticeDetails;
+use quorate_proto::{Command, RunId, ShardedId};
 use quorate_proto::{Query, QueryAnswer, WorkItemId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::people::follow_up::{self, ANSWER, POSSIBLY_TWICE, QUESTION};
 use quorate_statemachine::shard::people::refused_calls::REFUSED_CALL;
 use quorate_statemachine::shard::people::review::{self, DEPUTY_EXCLUDED, NO_APPROVER};
+use quorate_statemachine::shard::run::notices::Receivers;
 use quorate_statemachine::shard::tools::unsettled::UNSETTLED_CALL;
 use quorate_statemachine::shard::webhooks::counts::WEBHOOK_REFUSES;
 use quorate_statemachine::shard::{Definitions, query, read, search};
 use quorate_statemachine::store::Fatal;
+use quorate_views::View as _;
 
 use crate::api::Names;
 
 /// The kinds of notices to the owners of a process. They name no run.
 pub(crate) const WEAKER_RULES: &str = "weaker_rules";
+pub(crate) const NO_AGENT: &str = "no_agent";
 pub(crate) const DRAFT_SUGGESTED: &str = "draft_suggested";
 /// Maximum number of updates in a message. Further ones are only counted.
 const UPDATES_MAX: usize = 50;
@@ -54,8 +61,24 @@ pub(super) fn is_personal(kind: &str) -> bool {
     matches!(kind, "run_ended" | "stop_declined" | QUESTION | ANSWER)
 }
 
+/// Tells the owners of a process, or the operators if it has none.
+pub(crate) fn tell_owners(kind: &str, org: &str, process: &str, access: &Access, details: NoticeDetails) -> Command {
+    let Receivers { groups, people } = Receivers::owners(access);
+    Command::Shard(ShardCommand::Tell(Box::new(Notification {
+        kind: kind.to_owned(),
+        at: Timestamp::default(),
+        org: org.to_owned(),
+        run: RunId(ShardedId { shard: 0, random: [0; 10] }),
+        process: process.to_owned(),
+        step: String::new(),
+        groups,
+        people,
+        details: details.into_json(),
+    })))
+}
+
 pub(super) fn is_about_process(notice: &Notification) -> bool {
-    [WEAKER_RULES, WEBHOOK_REFUSES, DRAFT_SUGGESTED].contains(&notice.kind.as_str())
+    [WEAKER_RULES, NO_AGENT, WEBHOOK_REFUSES, DRAFT_SUGGESTED].contains(&notice.kind.as_str())
 }
 
 pub(super) fn work_item(notice: &Notification) -> Option<WorkItemId> {
@@ -253,6 +276,8 @@ fn about_process(notice: &Notification, title: &str, public_url: &str) -> Item {
             format!("The webhook {} of {title} keeps refusing deliveries", webhook.unwrap_or_default()),
             format!("/{process}/webhooks"),
         )
+    } else if kind == NO_AGENT {
+        (format!("Steps of {title} wait until you name their agents in access.agents"), format!("/{process}/bindings"))
     } else if kind == DRAFT_SUGGESTED {
         (cut(&format!("{by} suggests a draft of {title}"), TEXT_MAX), String::new())
     } else {

@@ -1,7 +1,7 @@
 //! Whether the cluster may delete something because of its age, and what operators are told if not.
 
 use agentprocess::time::{Span, Timestamp};
-use quorate_env::clock::Clock;
+use quorate_env::clock::{Clock, JUMP_MAX};
 use quorate_proto::GroupId;
 use quorate_raft::blocker::Blocker;
 use quorate_raft::groups::Groups;
@@ -80,6 +80,14 @@ fn find_problems(
     // A replica that cannot be read is another problem.
     let mut problems =
         groups.local_state(GroupId::Catalog).ok().and_then(|state| of_catalog(state).ok()).unwrap_or_default();
+    if clock.set_by_ms().unsigned_abs() > JUMP_MAX.0 {
+        problems.push(format!(
+            "The system clock has jumped to {}. This node keeps its own time, which is {}. Correct the clock. If it is right, run: \
+             quorate retention resume",
+            clock.system_now(),
+            clock.now()
+        ));
+    }
     let repair = "Its leader sets it back. If this takes more than a minute, run: quorate retention resume";
     problems.extend(clocks_ahead(groups, clock).into_iter().map(|(group, at)| {
         let name = match group {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentprocess::time::{Span, Timestamp};
-use quorate_env::clock::Clock;
+use quorate_env::clock::{Clock, JUMP_MAX};
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::retention::Rules;
 use quorate_proto::shard::ShardCommand;
@@ -21,8 +21,6 @@ use crate::runner::{Job, JobScope, NextRound};
 const MINUTE_MS: u64 = 60_000;
 /// How often the leader of the catalog confirms the time.
 pub(super) const CONFIRM_INTERVAL: Span = Span(10 * MINUTE_MS);
-/// A larger difference between the time of day and the monotonic clock is a jump.
-const JUMP_MAX: Span = Span(60 * MINUTE_MS);
 /// The monotonic clock does not count while a node is down. With [`JUMP_MAX`], this is one day: the shortest retention time.
 const DOWNTIME_MAX: Span = Span(23 * 60 * MINUTE_MS);
 /// The clock of a group may be this far ahead, because the clocks of its leaders differ.
@@ -108,6 +106,9 @@ impl RetentionWatch {
                 <dyn Groups>::change(&*self.groups, GroupId::Catalog, Command::Catalog(check)).await?;
             }
             self.reset_clocks(&row).await?;
+            if self.groups.ready().is_ok() {
+                self.groups.store_boot_time().await.map_err(|error| error.to_string())?;
+            }
         }
         if reported != self.rules {
             let report = CatalogCommand::ReportRetention { node, rules: self.rules.clone() };

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, bail};
 use clap::{Args, Parser};
 use quorate_cluster::cluster::fitness::HealthLimits;
-use quorate_env::clock::{Clock, system_time};
+use quorate_env::clock::Clock;
 use quorate_http::auth::dev::DevIssuer;
 use rustix::process::{Signal, set_parent_process_death_signal};
 
@@ -87,7 +87,10 @@ impl Node {
         let (folder, node, peers) = (self.dev.data.clone(), usize::from(self.index) + 1, self.peers.clone());
         cluster.wrap_network =
             Some(Box::new(move |network| Arc::new(BreakableNetwork::new(network, folder, node, peers))));
-        let clock = Arc::new(Clock::steady(system_time, HealthLimits::default().clock_skew_ms_max));
+        let clock = Arc::new(Clock::steady(
+            quorate_adapters::clock::machine_clocks(),
+            HealthLimits::default().clock_skew_ms_max,
+        ));
         let options = Options {
             listen: self.public,
             admin_listen: AdminListen::Address(self.admin),
