@@ -13,7 +13,10 @@ actions:
     headline: "Refund {/amount} for order {/order}"
     correctable: [/amount]
     show: { /amount: { title: Refund } }
+    success: { /status: { equals: succeeded } }
 gates:
   pay:
     - needs: finance_approval
       if: { steps.assess.output.cause: { not_equals: our_fault } }
+access:
+  agents: { "*": [agent:agent-1, agent:agent-2] }

@@ -11,3 +11,5 @@ actions:
     correctable: [/amount]
     success: { /payment: { exists: true } }
     receipt: true
+access:
+  agents: { "*": [agent:agent-1, agent:assistant] }

@@ -1,4 +1,4 @@
-// With LD_PRELOAD, shifts a process's time of day by CLOCK_OFFSET_S. libfaketime crashes with the allocator of 2b474ee.
+// With LD_PRELOAD, shifts a process's time of day and the uptime by CLOCK_OFFSET_S. libfaketime crashes with the allocator of 2b474ee.
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -7,7 +7,7 @@
 int clock_gettime(clockid_t clock, struct timespec *now) {
   int status = syscall(SYS_clock_gettime, clock, now);
   const char *offset = getenv("CLOCK_OFFSET_S");
-  if (status == 0 && clock == CLOCK_REALTIME && offset) now->tv_sec += atol(offset);
+  if (status == 0 && (clock == CLOCK_REALTIME || clock == CLOCK_BOOTTIME) && offset) now->tv_sec += atol(offset);
   return status;
 }
 

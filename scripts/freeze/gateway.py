@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from client import Client
-from nodes import Json, Node, request, wait_until
+from nodes import Json, Node, is_release_0_6, request, wait_until
 
 PROCESS = "agent-calls"
 ARGUMENTS = {"to": "Mira"}
@@ -44,7 +44,8 @@ def hold_call(client: Client) -> Json:
     server = {"command": "${PYTHON}", "args": ["${SCRIPT}"], "cwd": "/proc/self/cwd"}
     # The call must outlast this gateway.
     (work / "mcp.json").write_text(json.dumps({"mcpServers": {"post": {**server, "stateless": True}}}))
-    client.node.release.run("gateway", "init", "--mcp-config", "mcp.json", "--identity", "gateway", cwd=work)
+    agents = [] if is_release_0_6(Path(client.node.release.binary)) else ["--agents", "agent-1"]
+    client.node.release.run("gateway", "init", "--mcp-config", "mcp.json", "--identity", "gateway", *agents, cwd=work)
     text, bindings = ((work / PROCESS / name).read_text() for name in ("PROCESS.md", "bindings.yaml"))
     bindings = re.sub(r"(?m)^escalations:.*\n", "", bindings)
     bindings = bindings.replace("access:\n", "escalations: g_finance\naccess:\n  owners: [hana@example.com]\n")

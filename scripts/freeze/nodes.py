@@ -13,9 +13,9 @@ sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/system"))
 
 from support.client import Json
 from support.client import send as request
-from support.launcher import TIMEOUT_S, Server, wait_for
+from support.launcher import TIMEOUT_S, Server, is_release_0_6, wait_for
 
-__all__ = ["TIMEOUT_S", "Json", "request"]
+__all__ = ["TIMEOUT_S", "Json", "is_release_0_6", "request"]
 
 SECRET = "a key for tests with 32 characters"
 # All deadlines in the data have passed on any machine that runs the tests.
@@ -67,7 +67,8 @@ class Node(Server):
         }
 
     def serve(self, shared_settings: Json) -> None:
-        (self.work / f"{self.name}.yaml").write_text(json.dumps(shared_settings | self.settings))
+        backup = {} if is_release_0_6(Path(self.release.binary)) else {"backup": "none"}
+        (self.work / f"{self.name}.yaml").write_text(json.dumps(backup | shared_settings | self.settings))
         self.start("serve", "--config", f"{self.name}.yaml")
 
     def start(self, *arguments: str) -> None:

@@ -21,6 +21,7 @@ RULE: Json = {
     "approval_if": {"/amount": {"above": 100}},
     "require": {"/amount": {"at_most": 1000}},
     "show": {"/amount": {"title": "Amount", "currency": "EUR"}},
+    "success": {"text": {"not_equals": "declined"}},
     "key_argument": "idempotency_key",
     "limits": {
         "invoice": {"once_for": ["/invoice"]},
@@ -30,7 +31,7 @@ RULE: Json = {
 WITHOUT_ACTIONS: Json = {
     "roles": {"finance": "g_finance"},
     "escalations": "g_finance",
-    "access": {"owners": ["hana@example.com", "ida@example.com"]},
+    "access": {"owners": ["hana@example.com", "ida@example.com"], "agents": {"*": ["agent:agent-1"]}},
     "four_eyes": {"approval": {"requester": True}},
 }
 BINDINGS: Json = WITHOUT_ACTIONS | {"actions": {TOOL: RULE}}

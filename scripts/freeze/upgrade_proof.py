@@ -61,7 +61,7 @@ class Proof(Sample):
     def run(self, new_binary: Path, level: int) -> None:
         client, store = self.paying, self.out / "backup"
         store.mkdir()
-        self.settings["backup"] = {"url": store.as_uri()}
+        self.settings["backup"] = {"url": store.as_uri(), "key_env": "SECRET"}
         for node in self.nodes:
             node.settings["cluster"]["upgrade_after_s"] = UPGRADE_AFTER_S
         self.restart(1)

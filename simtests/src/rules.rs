@@ -30,8 +30,8 @@ pub struct Rules {
     /// By tool.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub actions: BTreeMap<&'static str, ActionRule>,
-    #[serde(skip_serializing_if = "Not::not")]
-    pub second_person: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub second_person: Option<bool>,
     /// By approval.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub four_eyes: BTreeMap<&'static str, FourEyes>,
@@ -167,6 +167,10 @@ impl Limit {
 impl Rules {
     pub fn has_tools(&self) -> bool {
         !self.tools.is_empty() || !self.actions.is_empty()
+    }
+
+    pub fn needs_second_person(&self) -> bool {
+        self.second_person.unwrap_or(self.has_tools() || !self.receipts.is_empty())
     }
 
     pub fn gate(&self, step: &str) -> &[Need] {

@@ -37,12 +37,10 @@ pub struct World {
     pub history: Shared<History>,
     /// How far a clock that may have counted was ever ahead.
     pub skew_max: Shared<Span>,
-    /// Until this virtual time, all clocks were a year ahead, or some groups still were.
+    /// Until this virtual time, all machines had booted with clocks that were a year ahead, or some groups still had that time.
     pub clocks_ahead_until: Shared<Duration>,
     pub has_had_fault: Shared<bool>,
     skipped: Shared<Span>,
-    /// The jumps of all clocks, each with its virtual time, that nobody has seen the nodes follow.
-    pub jumps: Shared<Vec<(Duration, Span)>>,
 }
 
 pub fn world() -> &'static World {
@@ -73,7 +71,6 @@ impl World {
             clocks_ahead_until: Shared::default(),
             has_had_fault: Shared::new(false),
             skipped: Shared::new(Span(0)),
-            jumps: Shared::default(),
         });
     }
 
@@ -82,21 +79,13 @@ impl World {
         system_time().plus(self.skipped.get())
     }
 
-    /// The time of day without the latest jumps. A node ignores a jump until it has seen that the majority has jumped, too.
-    pub fn now_without_fresh_jumps(&self) -> Timestamp {
-        const AGREEMENT_TIME: Duration = Duration::from_secs(2);
-        let fresh = self.jumps.get().into_iter().filter(|(at, _)| elapsed() < *at + AGREEMENT_TIME);
-        Timestamp(self.now().0 - fresh.map(|(_, span)| span.0.cast_signed()).sum::<i64>())
-    }
-
     pub fn are_clocks_ahead(&self) -> bool {
         self.clocks_ahead_until.get() > elapsed()
     }
 
-    /// All clocks jump forward. So waits of minutes and days end within a short simulation.
+    /// Time passes in an instant, also in the uptime of the machines. So waits of minutes and days end within a short simulation.
     pub fn skip(&self, span: Span) {
         self.skipped.with(|skipped| skipped.0 += span.0);
-        self.jumps.with(|jumps| jumps.push((elapsed(), span)));
     }
 
     pub fn nodes(&self) -> Vec<RunningNode> {

@@ -15,7 +15,7 @@ const ROUNDS = 5;
 const PAGES = 4;
 const MS_PER_TICK = 10;
 const LIMIT_MS = 900_000;
-const RULES = "actions: { bank/pay: { amount: { at: /amount, currency: EUR } }, notes/save: {} }";
+const RULES = "actions: { bank/pay: { amount: { at: /amount, currency: EUR }, success: { /user: { exists: true } } }, notes/save: {} }";
 
 /** @param {number} pid */
 function cpuMs(pid) {

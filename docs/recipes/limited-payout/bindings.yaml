@@ -1,4 +1,5 @@
 roles: { finance: g_finance }
+access: { agents: { "*": [agent:agent-1] } }
 key: invoice
 actions:
   bank/transfer:
@@ -8,3 +9,4 @@ actions:
     require:
       /invoice: { equals: { path: inputs.invoice } }
       /amount: { at_most: { path: inputs.amount } }
+    success: { /status: { equals: booked } }

@@ -10,6 +10,7 @@ const VALID: &str = r"
 data_dir: /var/lib/quorate
 public_url: https://quorate.example.com
 operator_group: process-operators
+backup: none
 auth:
   issuers:
     - issuer: https://login.example.com/
@@ -147,6 +148,7 @@ auth:
         "auth.issuers[0].identities[1].id",
         "auth.issuers[0].identities[1].kind",
         "auth.issuers[0].identities[1].organization",
+        "backup",
         "data_dir",
         "lease_s",
         "listen",
@@ -427,7 +429,10 @@ fn the_variable_of_each_secret_may_have_the_prefix() {
 
 #[test]
 fn settings_are_compared_by_what_they_are() {
-    let config = |more: &str| serde_json::from_value::<Config>(super::parse::parse_yaml(more).unwrap()).unwrap();
+    let config = |text: &str| {
+        serde_json::from_value::<Config>(super::parse::parse_yaml(&text.replace("backup: none\n", "")).unwrap())
+            .unwrap()
+    };
     let with = |more: &str| format!("{VALID}{more}");
     let environment = |name: &str| Some(name.trim_end_matches("_COPY").to_owned());
     let unequal = |one: &str, started: &str, reloaded: &str| {
@@ -442,7 +447,7 @@ fn settings_are_compared_by_what_they_are() {
         (with(""), with("lease_s: 600\nlisten: '127.0.0.1:1'\norganizations: { acme: {} }\noperated_by: acme"), ""),
         (key("A"), key("A_COPY"), ""),
         (key("A"), key("B"), "backup.key_env"),
-        (key("A"), key("null"), "backup.key_env"),
+        (key("A"), key("none"), "backup.key_env"),
         (with(""), with("operated_by: other"), "operated_by"),
         (with(""), with("organizations: { acme: { escalation_group: g } }"), "organizations.*.escalation_group"),
         (audience("[a, b]"), audience("[b, a]"), ""),
@@ -479,4 +484,20 @@ fn secrets_of_organizations_are_checked_and_compared_by_their_values() {
     std::fs::write(&file, "another value of the secret").unwrap();
     assert_ne!(digests(&from_variable), digests(&from_file));
     std::fs::remove_file(file).unwrap();
+}
+
+#[test]
+fn a_backup_and_its_key_are_a_choice() {
+    let key = [("KEY", "a key for tests with 32 characters")];
+    for (line, expected) in [
+        ("", ["backup"].as_slice()),
+        ("backup:", &["backup"]),
+        ("backup: false", &["backup"]),
+        ("backup: { url: 'file:///b' }", &["backup.key_env"]),
+        ("backup: { url: 'file:///b', key_env: none }", &[]),
+        ("backup: { url: 'file:///b', key_env: KEY, other_keys_env: [none] }", &[]),
+    ] {
+        assert_eq!(paths(&load(&VALID.replace("backup: none", line), &key).errors), expected, "{line}");
+    }
+    assert!(load(VALID, &[]).config.unwrap().backup.is_none());
 }

@@ -11,8 +11,10 @@ use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use include_dir::Dir;
 use quorate_cli::client::dev_file::OPERATOR;
+use quorate_cli::process::bindings::read_offline;
 use quorate_model::bindings::BindingsFile;
 use quorate_model::shell::quote;
+use quorate_proto::bindings::Bindings;
 use quorate_proto::catalog::{CatalogCommand, ImportDraft, SetBindings};
 use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::{Groups, Unavailable};
@@ -95,7 +97,7 @@ pub(crate) async fn publish(groups: &dyn Groups, org: &str) -> anyhow::Result<()
     Ok(())
 }
 
-/// Publishes the example with its rules in one step. Other bindings of examples need secrets, so only their gates and actions apply.
+/// Publishes the example with its rules in one step. Webhooks need secrets, so an example with them gets only its gates.
 fn rules_of(org: &str, name: &str, source: &[u8]) -> anyhow::Result<Option<SetBindings>> {
     let Some(file) = EXAMPLES.get_file(format!("{name}/bindings.yaml")) else { return Ok(None) };
     let (document, _) = quorate_workflow::read_process(None, source).map_err(|issues| anyhow!("{issues:?}"))?;
@@ -105,9 +107,12 @@ fn rules_of(org: &str, name: &str, source: &[u8]) -> anyhow::Result<Option<SetBi
         by: OPERATOR.to_owned(),
         ..SetBindings::default()
     };
-    let controls = quorate_cli::process::bindings::rules_in(file.contents(), &document.process)?.0;
-    set.bindings.rules.controls.gates = controls.gates;
-    set.bindings.rules.controls.tools = controls.tools;
+    let Bindings { rules, inbound, .. } = read_offline(file.contents(), &document.process)?.0.bindings;
+    if inbound.is_empty() {
+        set.bindings.rules = rules;
+    } else {
+        set.bindings.rules.controls.gates = rules.controls.gates;
+    }
     set.publish = Some(document.hash.clone());
     set.import = Some(draft(org, source, document));
     Ok(Some(set))

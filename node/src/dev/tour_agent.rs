@@ -17,14 +17,13 @@ use quorate_views::call_reply::CallReply;
 use quorate_views::claim::{ClaimAnswer, Extensions};
 use quorate_views::run::Data;
 use quorate_views::work_item::ReadyItem;
-use quorate_web::TOUR_PROCESS;
+use quorate_web::{TOUR_AGENT, TOUR_PROCESS};
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use super::{ORGANIZATION, devfile};
 use crate::server::Server;
 
-const NAME: &str = "scripted-agent";
 const PROFILES: &str = "quorate-tools-1, quorate-actions-1";
 /// The pause before each call that changes the run, so that a person can follow.
 const PAUSE: Duration = Duration::from_millis(1500);
@@ -55,7 +54,8 @@ pub(super) async fn run(server: &Server, issuer: &DevIssuer) -> Infallible {
 
 /// Returns when the server ends the subscription.
 async fn work(url: &str, issuer: &DevIssuer) -> anyhow::Result<()> {
-    let token = Token::Fixed(devfile::token(issuer, DevIdentity::Agent(NAME.to_owned()), ORGANIZATION, &[], false)?);
+    let token =
+        Token::Fixed(devfile::token(issuer, DevIdentity::Agent(TOUR_AGENT.to_owned()), ORGANIZATION, &[], false)?);
     let http = private_client(client::TIMEOUT, Vec::new())?;
     let mcp = Mcp { url: url.to_owned(), token, json: false, seen: None, profile: PROFILES.to_owned(), http };
     let mut changes = mcp.listen(&format!("work://ready/{TOUR_PROCESS}")).await?;

@@ -1,6 +1,7 @@
 //! Helpers that the tests of several crates share.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+pub mod bindings;
 pub mod drafts;
 pub mod engine;
 pub mod issuer;

@@ -6,6 +6,8 @@ use std::cell::Cell;
 
 use super::four_eyes::Dev;
 use super::pages::Browser;
+use quorate_testing::bindings::opened;
+
 use super::*;
 
 const PAYOUT: &str = "---
@@ -27,6 +29,7 @@ actions:
     made_in: pay
     require: { /amount: { at_most: 100000 } }
     show: { /amount: { title: Payment, currency: EUR } }
+    success: { text: { not_equals: declined } }
 ";
 
 /// One run of 48, with an agent that proposes and makes actions.
@@ -40,7 +43,7 @@ struct Payout {
 impl Payout {
     async fn start() -> Self {
         let dev = Dev::new("");
-        dev.folder.file("payout/bindings.yaml", BINDINGS);
+        dev.folder.file("payout/bindings.yaml", &opened(BINDINGS));
         let file = dev.folder.file("payout/PROCESS.md", PAYOUT);
         dev.says("ops", &format!("process apply {}", file.parent().unwrap().display()), "payout");
         let client = quorate::http::client::client(Duration::from_secs(30)).unwrap();
@@ -86,7 +89,7 @@ impl Payout {
     }
 
     fn bind(&self, bindings: &str) {
-        let file = self.dev.folder.file("payout/bindings.yaml", bindings);
+        let file = self.dev.folder.file("payout/bindings.yaml", &opened(bindings));
         self.dev.says(
             "ops",
             &format!("process apply --yes {}", file.parent().unwrap().display()),
@@ -421,7 +424,7 @@ async fn a_stopped_action_warns_of_later_ones_and_is_not_done_twice() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_of_a_server_tells_reconcile_which_argument_has_cents() {
     let payout = Payout::start().await;
-    payout.bind("actions: { bank/pay: { show: { /cents: { currency: EUR, minor_units: true } } } }");
+    payout.bind("actions: { bank/pay: { success: { text: { not_equals: declined } }, show: { /cents: { currency: EUR, minor_units: true } } } }");
     let claim = payout.claim("assess").await;
     payout.propose(&claim, json!({ "cents": 4800, "reference": "INV-4711" })).await;
     payout.dev.says("fin", &format!("work decide {} approved --yes", payout.submit(&claim).await), "Sent.");

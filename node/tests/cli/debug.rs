@@ -37,7 +37,7 @@ async fn a_bundle_has_what_support_needs_and_no_secrets() {
     auth["issuers"].as_array_mut().unwrap().push(provider);
     let secret_url = format!("http://127.0.0.1:1/{CANARY}");
     let settings = json!({
-        "data_dir": folder.0.join("data"), "listen": listen, "admin_listen": admin, "lease_s": 77,
+        "data_dir": folder.0.join("data"), "backup": "none", "listen": listen, "admin_listen": admin, "lease_s": 77,
         "public_url": format!("http://{listen}"), "operator_group": "g_ops", "operated_by": "demo", "auth": auth,
         "organizations": { "demo": { "groups": ["g_known"] } },
         "notifications": { "webhook_url": secret_url, "secret_env": "HOOK_SECRET", "private_addresses": true },

@@ -20,9 +20,13 @@ pub(super) struct Dev {
 
 impl Dev {
     pub(super) fn new(bindings: &str) -> Self {
+        Self::with_options(&[], bindings)
+    }
+
+    pub(super) fn with_options(options: &[&str], bindings: &str) -> Self {
         let folder = Folder::new();
         let data = folder.0.join("data");
-        let dev = Self { _server: start(&data, &[]), json: dev_json(&data), folder };
+        let dev = Self { _server: start(&data, options), json: dev_json(&data), folder };
         dev.folder.file("pay/PROCESS.md", PAY);
         let file = dev.folder.file("pay/bindings.yaml", &format!("roles: {{ finance: g_finance }}\n{bindings}"));
         dev.says("ops", &format!("process apply {}", file.parent().unwrap().display()), "pay");

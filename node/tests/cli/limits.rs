@@ -11,7 +11,7 @@ async fn operators_see_what_their_organization_uses_of_its_limits() {
     let [listen, admin] = free_ports(2).unwrap().try_into().unwrap();
     let (listen, admin) = (format!("127.0.0.1:{listen}"), format!("127.0.0.1:{admin}"));
     let settings = json!({
-        "data_dir": folder.0.join("data"), "listen": listen, "admin_listen": admin, "shards": 2,
+        "data_dir": folder.0.join("data"), "backup": "none", "listen": listen, "admin_listen": admin, "shards": 2,
         "public_url": format!("http://{listen}"), "operator_group": "g_ops", "auth": issuer.settings,
         "limits": { "open_runs": 1, "stored_bytes": 1_000_000_000 }, "organizations": { "acme": { "limits": { "open_runs": 2 } }, "busy": { "limits": { "open_runs": 5 } } },
     });

@@ -10,6 +10,7 @@ mod binary;
 mod bindings;
 mod books;
 mod debug;
+mod defaults;
 mod doctor;
 mod escalations;
 mod examples;
@@ -62,6 +63,7 @@ fn config_check_reports_all_errors() {
         "auth.issuers[0].algorithms",
         "auth.issuers[0].audience",
         "auth.issuers[0].identities",
+        "backup",
         "data_dir",
         "lease",
         "log.filter",

@@ -22,7 +22,7 @@ impl Node {
         let ports: [u16; 2] = free_ports(2).unwrap().try_into().unwrap();
         let [listen, admin] = ports.map(|port| format!("127.0.0.1:{port}"));
         let settings = json!({
-            "data_dir": folder.0.join("data"), "listen": listen, "admin_listen": admin,
+            "data_dir": folder.0.join("data"), "backup": "none", "listen": listen, "admin_listen": admin,
             "public_url": format!("http://{listen}"), "operator_group": "g_ops", "auth": issuer.settings,
         });
         let file = folder.file("quorate.yaml", &settings.to_string());

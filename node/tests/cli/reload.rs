@@ -70,7 +70,7 @@ async fn changed_settings_take_effect_without_a_restart() {
     auth["issuers"][0].as_object_mut().unwrap().remove("jwks");
     auth["issuers"][0]["jwks_file"] = json!(jwks_file);
     let mut settings = json!({
-        "data_dir": folder.0.join("data"), "listen": listen, "admin_listen": admin, "public_url": format!("http://{listen}"),
+        "data_dir": folder.0.join("data"), "backup": "none", "listen": listen, "admin_listen": admin, "public_url": format!("http://{listen}"),
         "operator_group": "g_ops", "auth": auth, "log": { "filter": "info" },
     });
     replace(&jwks_file, &keys[0]);

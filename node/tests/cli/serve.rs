@@ -33,7 +33,7 @@ async fn serve_takes_its_settings_from_a_file() {
     let [listen, admin] = free_ports(2).unwrap().try_into().unwrap();
     let (listen, admin) = (format!("127.0.0.1:{listen}"), format!("127.0.0.1:{admin}"));
     let settings = json!({
-        "data_dir": folder.0.join("data"), "listen": listen, "admin_listen": admin, "shards": 2, "lease_s": 77,
+        "data_dir": folder.0.join("data"), "backup": "none", "listen": listen, "admin_listen": admin, "shards": 2, "lease_s": 77,
         "public_url": format!("http://{listen}"), "operator_group": "g_ops", "auth": issuer.settings,
         "operated_by": "acme", "organizations": { "acme": { "groups": ["g_known"] } }, "allowed_hosts": ["quorate.example.com"],
     });
@@ -102,7 +102,7 @@ async fn serve_takes_its_settings_from_a_file() {
 #[test]
 fn a_server_without_issuers_warns_that_nobody_can_sign_in() {
     let folder = Folder::new();
-    let settings = json!({ "data_dir": folder.0, "public_url": "https://quorate.example.com" });
+    let settings = json!({ "data_dir": folder.0, "backup": "none", "public_url": "https://quorate.example.com" });
     let file = folder.file("quorate.yaml", &settings.to_string());
     let (status, _, err) = run(&["config", "check", "--config", file.to_str().unwrap()]);
     assert!(status == 0 && err.contains("warning: auth.issuers: empty, so nobody can sign in"), "{err}");
@@ -117,8 +117,7 @@ fn the_check_reads_the_keys_of_an_issuer() {
     let issuer = json!({
         "issuer": "https://id.example.com", "audience": ["quorate"], "jwks_file": keys, "algorithms": ["RS256"], "identities": [agents],
     });
-    let settings =
-        json!({ "data_dir": folder.0, "public_url": "https://quorate.example.com", "auth": { "issuers": [issuer] } });
+    let settings = json!({ "data_dir": folder.0, "backup": "none", "public_url": "https://quorate.example.com", "auth": { "issuers": [issuer] } });
     let file = folder.file("quorate.yaml", &settings.to_string());
     let (status, _, err) = run(&["config", "check", "--config", file.to_str().unwrap()]);
     assert!(status == 1 && err.contains("the auth settings cannot be used"), "{err}");

@@ -89,7 +89,7 @@ impl Store {
 
     /// Runs `quorate backup list`, and returns its error.
     fn list(&self, scheme: &str, variables: &[(&str, &str)]) -> String {
-        let settings = json!({ "data_dir": self.folder.0.join("data"), "public_url": "https://quorate.example.com" });
+        let settings = json!({ "data_dir": self.folder.0.join("data"), "backup": "none", "public_url": "https://quorate.example.com" });
         let file = self.folder.file("quorate.yaml", &settings.to_string());
         let (url, endpoint) = (format!("{scheme}://bucket/prefix"), format!("https://{}", self.address));
         let mut command = quorate(&["backup", "list", "--from", &url, "--config", file.to_str().unwrap()]);

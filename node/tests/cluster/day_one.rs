@@ -46,6 +46,7 @@ impl Site {
 
     fn init(&self, url: &str, more: &str) -> (i32, String, String) {
         let nodes = self.hosts[..3].join(",");
+        let more = if more.contains("--backup") { more.to_owned() } else { format!("--backup none {more}") };
         self.run(
             format!("config init --url {url} --node {nodes} --auth auth.yaml --organization demo {more}").trim_end(),
         )
@@ -159,7 +160,9 @@ fn config_init_refuses_mistakes_and_leaves_nothing() {
         let (status, _, err) = site.init(url, more);
         assert!(status == 1 && err.contains(error) && !site.path("").exists(), "{url} {more}: {err}");
     }
-    site.succeed("config init --url https://quorate.test --node q1.test,fd00::2,q3.test --auth auth.yaml");
+    let without_choice = "config init --url https://quorate.test --node q1.test,fd00::2,q3.test --auth auth.yaml";
+    assert!(site.run(without_choice).2.contains("--backup") && !site.path("").exists());
+    site.succeed(&format!("{without_choice} --backup none"));
     let settings = std::fs::read_to_string(site.path("fd00::2/quorate.yaml")).unwrap();
     for line in
         [r#"data_dir: "/var/lib/quorate""#, r#"address: "[fd00::2]:7000""#, r#"secret_file: "/etc/quorate/secret""#]
@@ -213,7 +216,9 @@ async fn a_single_node_moves_to_a_cluster_by_backup_and_restore() {
 async fn administration_can_use_tls() {
     let site = Site::new();
     let host = &site.hosts[0];
-    site.succeed(&format!("config init --url https://{host}:8443 --node {host} --auth auth.yaml --organization demo"));
+    site.succeed(&format!(
+        "config init --url https://{host}:8443 --node {host} --backup none --auth auth.yaml --organization demo"
+    ));
     let (folder, url) = (site.path(host), format!("https://{host}:8081"));
     let settings = std::fs::read_to_string(folder.join("quorate.yaml")).unwrap();
     let files = format!("{{ certificate: {0}/web.pem, key: {0}/web.key }}", folder.display());

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::eventually;
 use crate::sample::{Sample, list, text};
-use crate::support::binary::http;
+use crate::support::binary::{http, quorate, status_and_text};
 use crate::support::cluster::TIMEOUT;
 
 /// The callers of one organization.
@@ -121,6 +121,14 @@ impl Client {
             (status, _) => Ok(status),
         })
         .await
+    }
+
+    /// Returns the exit status and the JSON of an operator's command.
+    pub fn command(&self, words: &[&str]) -> (i32, Value) {
+        let mut command = quorate(&[words, &["--server", &self.admin_url]].concat());
+        let (status, output, error) =
+            status_and_text(&command.env("QUORATE_TOKEN", &self.tokens["ops"]).output().unwrap());
+        (status, serde_json::Deserializer::from_str(&output).into_iter().next().expect(&error).unwrap())
     }
 
     /// Returns the cookie for the pages of `quorate dev`.

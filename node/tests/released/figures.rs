@@ -195,7 +195,8 @@ fn compare_check(shown: &Value, runs: &[Vec<Value>]) {
 async fn of_the_runs_that_896ce22_stored() {
     let sample = Sample::unpack("896ce22", "one-node");
     let data = sample.path("data");
-    let server = Server::dev(&data, &["--test-clock", "--shards", &sample.recording["shards"].to_string()]);
+    let server =
+        Server::dev(&data, &["--test-clock", "--test-keep-level", "--shards", &sample.recording["shards"].to_string()]);
     let identity = ["--org", "acme", "--human", "ops@example.com", "--operator"];
     let (_, token, _) = run(&[&["token", "--data", data.to_str().unwrap()][..], &identity[..]].concat());
     let operator = Operator::new(&dev_json(&data), &token);

@@ -38,7 +38,7 @@ async fn waits_for_its_release(sample: &Sample) {
     let (services, data) = (Services::start().await, sample.path("data"));
     let held = &sample.recording["held"];
     sample.write_webhook_secret();
-    let server = Server::dev(&data, &["--test-clock", "--secret", webhooks::SECRET]);
+    let server = Server::dev(&data, &["--test-clock", "--test-keep-level", "--secret", webhooks::SECRET]);
     let dev = dev_json(&data);
     let client_of = |org| Client::new(sample, &data, org, text(&dev["mcp"][0]), text(&dev["admin"][0]));
     let client = &client_of("demo");

@@ -16,6 +16,7 @@ mod effects;
 mod figures;
 mod files;
 mod held_restore;
+mod level_8;
 mod payments;
 mod payouts;
 mod policy;
@@ -85,6 +86,7 @@ async fn continues_where_it_stopped(sample: &Sample) {
     let (evaluator, webhook) = (services.evaluator_url(), services.webhook_url());
     let arguments = [
         "--test-clock",
+        "--test-keep-level",
         "--nodes",
         &nodes,
         "--shards",
@@ -142,8 +144,16 @@ async fn continues_where_it_stopped(sample: &Sample) {
     if let Some(runs) = sample.recording.get("comments") {
         comments::are_kept(&demo, runs).await;
     }
+    let mut organizations = Vec::new();
+    for client in &clients {
+        organizations.push(level_8::Before::read(client).await);
+    }
     let advance = json!({ "method": "POST", "path": "/test/clock", "body": r#"{"advance":"1d"}"# });
     demo.send(&advance).await;
+    level_8::wait_for_raise(&demo).await;
+    for organization in organizations {
+        organization.compare_and_repair().await;
+    }
     if let Some(bound) = clients.iter().find(|client| client.org == bindings::ORGANIZATION) {
         bindings::schedules_continue(bound).await;
     }

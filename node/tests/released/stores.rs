@@ -71,7 +71,7 @@ async fn release_0fa0bb6() {
 async fn a_restore_finds_the_announcements(sample: &mut Sample) {
     restore(sample);
     let data = sample.path("data");
-    let server = Server::dev(&data, &["--test-clock"]);
+    let server = Server::dev(&data, &["--test-clock", "--test-keep-level"]);
     let dev = dev_json(&data);
     let client = Client::new(sample, &data, payouts::ORGANIZATION, text(&dev["mcp"][0]), text(&dev["admin"][0]));
     let stopped = list(&sample.recording["questions"]).iter().find(|it| it["kind"] == "limit_at_most").unwrap();

@@ -204,10 +204,19 @@ impl Cluster {
         assert_eq!(found["data"]["run"]["id"], json!(run), "{found}");
     }
 
-    /// Changes a section or a setting for the next start, such as `backup` or `cluster.zone`.
+    /// Changes a section or a setting for the next start, such as `backup` or `cluster.zone`. A backup without a key is plain.
     pub fn set(&self, index: usize, name: &str, value: &Value) {
-        let change =
-            |settings: &mut Value| *name.split('.').fold(settings, |parent, key| &mut parent[key]) = value.clone();
+        let change = |settings: &mut Value| {
+            if settings["backup"] == "none" {
+                settings["backup"].take();
+            }
+            *name.split('.').fold(&mut *settings, |parent, key| &mut parent[key]) = value.clone();
+            let backup = &mut settings["backup"];
+            let choice = if backup.is_null() { backup } else { &mut backup["key_env"] };
+            if choice.is_null() {
+                *choice = json!("none");
+            }
+        };
         self.servers.nodes[index].change_settings(change).unwrap();
     }
 

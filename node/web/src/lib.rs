@@ -52,7 +52,7 @@ use quorate_http::http::transfer::require_pace;
 
 pub use backend::{DevPerson, SAMPLE_OWNER, Web};
 pub use processes::EXAMPLES;
-pub use tour::TOUR_PROCESS;
+pub use tour::{TOUR_AGENT, TOUR_PROCESS};
 
 /// The policy that lets a page run and show only what this server sends.
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; font-src 'self'; img-src 'self'; connect-src 'self'; \

@@ -25,6 +25,7 @@ use crate::visitor::{Visitor, new_request};
 
 /// The name of the only process that the scripted agent works on.
 pub const TOUR_PROCESS: &str = "refund-tour";
+pub const TOUR_AGENT: &str = "scripted-agent";
 const SOURCE: &str = include_str!("../../../examples/order-refund/PROCESS.md");
 const BINDINGS: &str = include_str!("../../../examples/order-refund/bindings.yaml");
 const TITLES: &str = "titles: { steps: { assess: Propose a refund, finance_ok: Finance approval } }\n";
@@ -61,7 +62,8 @@ async fn publish(web: &Web, source: String) -> Result<(), PageError> {
     let caller = Arc::new(web.dev_person("ops@example.com").await?);
     let request = new_request();
     let operator = Operator::new(&caller)?.publisher();
-    let files = ApplyRequest { source, bindings: Some([BINDINGS, TITLES].concat()), dry_run: false };
+    let bindings = BINDINGS.replace("agent-1", TOUR_AGENT) + TITLES;
+    let files = ApplyRequest { source, bindings: Some(bindings), dry_run: false };
     web.change(FormChange::new(&caller, &request, json!("tour")), |operations, id| async move {
         operations.apply_process(&operator, id, TOUR_PROCESS, &files).await
     })

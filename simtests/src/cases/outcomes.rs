@@ -58,7 +58,7 @@ pub async fn cut_calls() -> Option<()> {
 
 /// A program that asks twice in one try pays twice. A model does so only after two people have said so.
 pub async fn second_effects() -> Option<()> {
-    Owner::publish(PROCESS, refund::shape(), Rules { second_person: true, ..rules(bound()) }).await?;
+    Owner::publish(PROCESS, refund::shape(), Rules { second_person: None, ..rules(bound()) }).await?;
     let run = start_towards("pay").await?;
     let mut claim = claim_as(Worker::Program, run).await?;
     assert_eq!(pay_each(&claim, &["rent", "rent"]).await, ["paid 1", "paid 2"]);
@@ -190,7 +190,7 @@ fn bound() -> ToolRule {
 }
 
 fn rules(rule: ToolRule) -> Rules {
-    Rules { tools: [("pay", [(CHEQUE, rule)].into())].into(), ..Rules::default() }
+    Rules { tools: [("pay", [(CHEQUE, rule)].into())].into(), second_person: Some(false), ..Rules::default() }
 }
 
 fn arguments(note: &str) -> Value {

@@ -174,29 +174,45 @@ impl Fault {
         wait_for_redundancy().await
     }
 
-    /// All clocks are a year ahead for a while, while the nodes run or from their start. The cluster must know the time before.
+    /// All clocks are a year ahead for a while. No node takes that time, even if it restarts.
+    ///
+    /// Only machines that boot with such clocks must believe them. Then deletion pauses, and the groups are set back afterwards.
     pub(super) async fn set_all_clocks_ahead(&mut self) -> Option<()> {
         const YEAR_MS: i64 = 365 * 24 * 3_600_000;
         within(Duration::from_secs(5), liveness::is_healthy).await.ok()?;
+        // A ready node stores its time within a second.
+        sleep(Duration::from_secs(3)).await;
+        liveness::is_healthy().await.ok()?;
         for node in world().nodes() {
             deletion(&node.groups.local_state(GroupId::Catalog).ok()?).ok()?.confirmed?;
         }
-        let (machines, restarts) = (world().machines.get(), self.dice.percent(40));
-        world().clocks_ahead_until.set(Duration::MAX);
+        let machines = world().machines.get();
+        let restarts = self.dice.percent(60);
+        let reboots = restarts && self.dice.percent(50);
+        if reboots {
+            world().clocks_ahead_until.set(Duration::MAX);
+        }
         for machine in &machines {
             if restarts {
                 machine.crash();
             }
+            machine.reboots.with(|count| *count += u32::from(reboots));
             machine.clock_ahead_ms.with(|ahead| *ahead += YEAR_MS);
         }
         // Longer than a round of retention.
         sleep(self.lasts + Duration::from_secs(10)).await;
-        retention::check_is_paused().await;
+        if reboots {
+            retention::check_is_paused().await;
+        }
         for machine in &machines {
             machine.clock_ahead_ms.with(|ahead| *ahead -= YEAR_MS);
         }
         timers::check_clocks_are_reset().await;
-        world().clocks_ahead_until.set(elapsed());
+        if reboots {
+            world().clocks_ahead_until.set(elapsed());
+        } else {
+            timers::check_no_lease_is_too_long();
+        }
         Some(())
     }
 

@@ -13,7 +13,6 @@ use super::States;
 use crate::clients::call::{Attempt, Call};
 use crate::machine::{Machine, RunningNode};
 use crate::record::Run;
-use crate::report;
 use crate::world::world;
 
 /// Checks the writes that were answered before a time.
@@ -25,50 +24,25 @@ pub fn check(states: &States, before: Timestamp) {
 
 /// The other nodes have lost writes that were answered before a time. This one must keep them. It stops and says so, unless it has a later
 /// term and is elected: then the others do.
-///
-/// The node with the old volume can lead one term twice. The ids of the entries may then agree, and only the digests differ.
 pub async fn check_intact_node_keeps_writes(machine: &'static Machine, before: Timestamp) {
     let groups = eventually!(async || {
         let node = machine.node().ok_or_else(|| format!("m{} does not run", machine.number))?;
+        let advice = node.groups.ready().err().unwrap_or_default();
+        require!(!advice.contains("replace this node"), "m{} has the only copy, and is told: {advice}", machine.number);
         let says_so =
             |node: &RunningNode| node.groups.ready().is_err_and(|why| why.contains("This node has these writes"));
-        if world().nodes().iter().any(says_so) {
-            return Ok(node.groups.shards());
-        }
-        let group = find_reused_id(&node).await.ok_or("no node reports the lost writes")?;
-        // The hourly comparison, without the wait.
-        for other in world().nodes() {
-            other.ask(|other| async move { other.groups.check_consistency(group).await }).await?;
-        }
-        let replica = node.replica(group);
-        let has_noticed = replica.differs && replica.stopped.is_some();
-        has_noticed.then(|| node.groups.shards()).ok_or_else(|| format!("the digests do not stop {replica:?}"))
+        world()
+            .nodes()
+            .iter()
+            .any(says_so)
+            .then(|| node.groups.shards())
+            .ok_or("no node reports the lost writes".into())
     });
     let engine = machine.disk.engine(Store::Current);
     check(
         &groups.groups().map(|group| (group, stored_state(&*engine, group).expect("a readable state"))).collect(),
         before,
     );
-}
-
-/// A group in which this node has applied an entry with the index and the term of another node's, but with another command.
-async fn find_reused_id(node: &RunningNode) -> Option<GroupId> {
-    for replica in node.groups.all_stats() {
-        let group = replica.group;
-        for other in world().nodes() {
-            let theirs = other.replica(group);
-            let (first, last) = (replica.purged.max(theirs.purged) + 1, replica.applied.min(theirs.applied));
-            let read = |node: RunningNode| async move {
-                node.groups.archived_entries(group, (first, last), usize::MAX).await.ok().flatten().unwrap_or_default()
-            };
-            let (own, theirs) = (node.ask(read).await.ok()?, other.ask(read).await.ok()?);
-            if own.iter().zip(&theirs).any(|(own, theirs)| own.term == theirs.term && own != theirs) {
-                report::note(format_args!("two entries of {group:?} have the same id"));
-                return Some(group);
-            }
-        }
-    }
-    None
 }
 
 /// Ignores the shards that are not in `states`.

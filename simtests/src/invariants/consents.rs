@@ -53,7 +53,7 @@ pub fn check_person(bank: &Bank, case: usize, consent: &Consent) {
     // Nobody reassigns an item to her, so she can have the manager's item only as his deputy.
     let is_deputy = by == REQUESTER && approval == LOWER_TIER && bank.has(Feature::Deputies);
     require!(!is_deputy, "{what} as a deputy, although she has requested it");
-    let has_typed = bank.policy.is_fully_protected && run.correctors.values().any(|corrector| *corrector == by);
+    let has_typed = bank.has(Feature::Protected) && run.correctors.values().any(|corrector| *corrector == by);
     require!(!has_typed, "{what}, although she has typed one of its values");
     let mut other_tier = run.consents.iter().filter(|other| other.approval != approval);
     let mut holders = Vec::from_iter(other_tier.clone().find(|other| !other.is_renewal));

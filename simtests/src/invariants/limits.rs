@@ -48,7 +48,7 @@ fn with_books<T>(work: impl FnOnce(&mut Books) -> T) -> T {
 
 /// Before an agent asks the cluster.
 pub fn announce(run: &'static str, action: u32) {
-    let asked = (elapsed(), world().now_without_fresh_jumps());
+    let asked = (elapsed(), world().now());
     with_books(|books| _ = books.asked.entry((run, action)).or_insert(asked));
 }
 

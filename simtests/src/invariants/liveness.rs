@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use agentprocess::time::Span;
 use futures_util::future::try_join_all;
 use serde_json::json;
 use tokio::time::timeout;
@@ -60,20 +59,6 @@ pub async fn wait_until(check: impl AsyncFnMut() -> Result<(), String>) {
 /// Like [`wait_until`], for an operator who acts at once.
 pub async fn watch<T>(check: impl AsyncFnMut() -> Result<T, String>) -> T {
     within_every(super::HEALING_LIMIT, 100, check).await.unwrap_or_else(|why| violated!("{why}"))
-}
-
-/// A node follows a jump of its clock only after it has compared that with the others.
-pub async fn skip_and_wait_for_clocks(span: Span) {
-    world().skip(span);
-    let target = world().now();
-    for node in world().nodes() {
-        wait_until(async || {
-            let now = node.ask(|node| async move { node.api.clock().now() }).await?;
-            (now >= target).then_some(()).ok_or_else(|| format!("m{} has the time {now}", node.machine.number))
-        })
-        .await;
-    }
-    world().jumps.with(Vec::clear);
 }
 
 pub async fn wait_until_healthy() {

@@ -131,6 +131,9 @@ pub async fn check_routine_runs_end() {
 
 /// What an operator does after a jump of the clock (`docs/operators/retention.md`).
 async fn end_claims_of_wrong_clocks(run: &Run) {
+    if crate::world::world().clocks_ahead_until.get().is_zero() {
+        return;
+    }
     for step in timers::leases_of_wrong_clocks(run) {
         let (step, reason) = (run.document.process.steps[step as usize].id.clone(), "the clock was wrong".to_owned());
         repairs::send(OPERATOR, run.id, RunAction::EndClaim { run: run.id, step, holder: None, reason }).await;

@@ -91,15 +91,19 @@ pub async fn check_clocks_are_reset() {
     });
 }
 
-/// The steps with a lease that began while all clocks were ahead. It keeps its time when they are set back.
+/// The steps with a lease that began after a boot with clocks that were ahead. It keeps its time when they are set back.
 pub fn leases_of_wrong_clocks(run: &Run) -> Vec<u32> {
     const LONGER_THAN_ANY_LEASE: Span = Span(30 * 24 * 3_600_000);
-    if world().clocks_ahead_until.get().is_zero() {
-        return Vec::new();
-    }
     let latest = world().now().plus(LONGER_THAN_ANY_LEASE);
     let timers = check_none_is_early(run).into_iter();
     timers.filter(|((_, kind), at)| *kind == "lease" && *at > latest).map(|((step, _), _)| step).collect()
+}
+
+/// After a jump of the clocks, unless machines have ever booted with wrong ones.
+pub fn check_no_lease_is_too_long() {
+    for run in Run::all().into_iter().filter(|_| world().clocks_ahead_until.get().is_zero()) {
+        require!(leases_of_wrong_clocks(&run).is_empty(), "a lease of {} has the time of a wrong clock", run.id);
+    }
 }
 
 /// Without any call.

@@ -38,6 +38,8 @@ pub struct Machine {
     pub site: Shared<usize>,
     pub backup_url: Shared<&'static str>,
     pub clock_ahead_ms: Shared<i64>,
+    /// After a reboot, a node cannot tell for how long it was down.
+    pub reboots: Shared<u32>,
     pub has_other_settings: Shared<bool>,
     pub is_in_other_zone: Shared<bool>,
     /// The operator is taking it out of the cluster for good, so it has no `cluster.rejoin`.

@@ -9,7 +9,7 @@ use madsim::runtime::NodeHandle;
 use quorate_cluster::cluster::bootstrap::BootstrapSettings;
 use quorate_cluster::cluster::fitness::HealthLimits;
 use quorate_cluster::peers::{ClusterSecret, Connector};
-use quorate_env::clock::Clock;
+use quorate_env::clock::{Clock, MachineClocks};
 use quorate_env::live::Live;
 use quorate_model::bindings::{self, BindingsFile, Context};
 use quorate_service::api::Settings;
@@ -161,11 +161,13 @@ impl Machine {
     }
 
     pub(super) fn ports(&'static self, metrics: Arc<Metrics>) -> Ports {
-        // A single node follows each step of its clock.
-        let step_ms_max =
-            if world().setup.founders == 0 { u64::MAX } else { HealthLimits::default().clock_skew_ms_max };
+        let clocks = MachineClocks {
+            system: Box::new(|| Timestamp(world().now().0 + self.clock_ahead_ms.get())),
+            since_boot_ms: Box::new(|| world().now().0),
+            boot_id: Some(format!("{}-{}", self.number, self.reboots.get())),
+        };
         Ports {
-            clock: Arc::new(Clock::steady(|| Timestamp(world().now().0 + self.clock_ahead_ms.get()), step_ms_max)),
+            clock: Arc::new(Clock::steady(clocks, HealthLimits::default().clock_skew_ms_max)),
             volume: Arc::new(self.disk.clone()),
             metrics,
             notifications: Live::fixed(()).map(|()| Arc::new(Outside) as _),

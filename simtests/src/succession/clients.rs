@@ -13,7 +13,7 @@ use crate::clients::payments::claim::work;
 use crate::clients::payments::order::CHEQUE;
 use crate::clients::payments::owner::Owner;
 use crate::clients::payments::shown::Shown;
-use crate::clients::payments::{PAYER, TREASURER, refund};
+use crate::clients::payments::{PAYER, REQUESTER, TREASURER, refund};
 use crate::clients::{OPERATOR, repeat};
 use crate::dice::dice;
 use crate::invariants::{histories, pages, reasons};
@@ -101,7 +101,7 @@ async fn request() -> Option<()> {
     }
     ORDERED.set(ORDERED.get().saturating_sub(1));
     LAST.set(LAST.get() + 1);
-    start(Call::write(TREASURER, "start_run", json!({ "process": PROCESS, "inputs": { "n": LAST.get() } }))).await
+    start(Call::write(REQUESTER, "start_run", json!({ "process": PROCESS, "inputs": { "n": LAST.get() } }))).await
 }
 
 async fn start(call: &'static Call) -> Option<()> {
@@ -119,7 +119,7 @@ pub async fn request_again() {
         if PAYS_ONCE.get() && dice().percent(50) {
             arguments["requestId"] = Value::Null;
         }
-        start(Call::write(TREASURER, "start_run", arguments)).await;
+        start(Call::write(REQUESTER, "start_run", arguments)).await;
     }
 }
 

@@ -90,7 +90,7 @@ impl Swarm {
     pub async fn make_room(&mut self) {
         let open = self.bank.cases.iter().filter(|case| !case.run.has_ended);
         let has_unjudged_order = open.flat_map(|case| &case.wanted).any(|order| !self.bank.policy.can_judge(order));
-        let is_fully_protected = self.bank.policy.is_fully_protected;
+        let is_protected = self.bank.has(Feature::Protected);
         for limit in &mut self.bank.policy.limits {
             limit.lots = 10_000;
             let needs_people = limit.period == Period::OncePerInvoice || has_unjudged_order;
@@ -98,7 +98,7 @@ impl Swarm {
                 limit.when_full = WhenFull::Ask;
             }
             // It needs both controllers, and one may have typed a value.
-            if is_fully_protected && limit.when_full == WhenFull::AskGroup(CONTROLLERS) {
+            if is_protected && limit.when_full == WhenFull::AskGroup(CONTROLLERS) {
                 limit.when_full = WhenFull::AskGroup(DIRECTORS);
             }
         }
@@ -294,6 +294,6 @@ impl RestorePoint {
 
 pub async fn jump_to(time: Timestamp) {
     report::note(format_args!("the clocks jump to {time}"));
-    liveness::skip_and_wait_for_clocks(Span(u64::try_from(time.0 - world().now().0).unwrap_or(0))).await;
+    world().skip(Span(u64::try_from(time.0 - world().now().0).unwrap_or(0)));
     sleep_ms(1).await;
 }

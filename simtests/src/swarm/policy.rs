@@ -44,8 +44,8 @@ pub struct Policy {
     has_gate: bool,
     /// The approval whose four-eyes rule excludes the requester.
     excluding: Option<&'static str>,
-    /// `protected: full`, and not only `true`.
-    pub is_fully_protected: bool,
+    /// Whether the bindings let the requester give all other approvals.
+    trusts_requester: bool,
     /// The currencies whose minor units the rule knows. If that is only the euro, the rule names its code.
     pub currencies: &'static [Currency],
     pub limits: Vec<Limit>,
@@ -89,7 +89,7 @@ impl Policy {
             } else {
                 LOWER_TIER
             }),
-            is_fully_protected: features.has(Feature::Protected) && dice().percent(70),
+            trusts_requester: dice().percent(30),
             currencies: dice().of(&[&[EUR][..], &[EUR], &[EUR, JPY, KWD], &[EUR, JPY, ISK]]),
             limits: names.into_iter().map(|name| Limit::generate(name, weekend)).collect(),
         }
@@ -112,12 +112,18 @@ impl Policy {
 
     /// Whether four eyes keep her from this approval.
     pub fn excludes(&self, person: &str, approval: &str) -> bool {
-        person == REQUESTER && self.excluding == Some(approval)
+        person == REQUESTER && (self.excluding == Some(approval) || self.excludes_by_default())
+    }
+
+    /// The previous feature level has no such default.
+    fn excludes_by_default(&self) -> bool {
+        !self.trusts_requester && !self.features.has(Feature::OldLevel)
     }
 
     /// Whether she may give an answer that causes a call, or ends a step without the approved ones.
     pub fn lets_change_calls(&self, person: &str) -> bool {
-        person != REQUESTER || (self.excluding.is_none() && !self.features.has(Feature::Protected))
+        person != REQUESTER
+            || (self.excluding.is_none() && !self.excludes_by_default() && !self.features.has(Feature::Protected))
     }
 
     /// How many people must let a call go past a limit.
@@ -190,7 +196,7 @@ impl Policy {
     pub fn bindings(&self) -> Value {
         let mut file = with_people(json!({ "actions": { TOOL: self.rule() } }));
         if self.features.has(Feature::Protected) {
-            file["protected"] = if self.is_fully_protected { json!("full") } else { json!(true) };
+            file["protected"] = json!(true);
         }
         if !self.source().contains(ROLE) {
             file.as_object_mut().expect("an object").remove("roles");
@@ -198,8 +204,12 @@ impl Policy {
         if self.has_gate {
             file["gates"] = json!({ PAY: [{ "needs": FUNDING }] });
         }
+        let approvals = self.tiers.iter().map(|tier| tier.approval).chain(self.has_gate.then_some(FUNDING));
+        for approval in approvals.filter(|_| self.trusts_requester) {
+            file["four_eyes"][approval] = json!({ "requester": false });
+        }
         if let Some(approval) = self.excluding {
-            file["four_eyes"] = json!({ approval: { "requester": true } });
+            file["four_eyes"][approval] = json!({ "requester": true });
         }
         file
     }
@@ -211,6 +221,7 @@ impl Policy {
             amount["decimals"] = json!({ ISK.code: ISK.decimals });
         }
         let mut rule = json!({ "proposed_in": ASSESS, "made_in": PAY, "amount": amount });
+        rule["success"] = json!({ "/id": { "exists": true } });
         for tier in &self.tiers {
             rule["approvals"][tier.approval]["above"] = by_currency(self.currencies, tier.above_lots);
         }

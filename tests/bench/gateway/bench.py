@@ -230,7 +230,7 @@ def main() -> int:
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
     with tempfile.TemporaryDirectory() as folder, start_bed(options.binary.resolve(), Path(folder), 3) as bed:
         bed.apply("notes", PROCESS, BINDINGS)
-        gateway = bed.start_gateway(f"--hold={HOLDING_PROCESS}")
+        gateway = bed.start_gateway(f"--hold={HOLDING_PROCESS}", "--process=notes")
         times = measure_times(bed, gateway, options.rounds, options.calls)
         for name, figures in times.items():
             print(ROW.format(name=name, **figures), flush=True)

@@ -143,7 +143,7 @@ impl Subject {
                 node.set("cluster", "secret_file", json!(secret))?;
                 node.set("cluster", "upgrade_after_s", json!(0))?;
                 node.set("cluster", "add_shards_after_s", json!(0))?;
-                node.process.replace_binary(binary);
+                node.replace_binary(binary)?;
             }
             cluster.start().await?;
         }

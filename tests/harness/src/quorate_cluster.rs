@@ -42,12 +42,24 @@ impl Node {
         self.change_settings(|settings| settings[section][name] = value)
     }
 
+    /// The next start runs this binary, for example that of another release. The node must have no backup.
+    pub fn replace_binary(&mut self, binary: &Path) -> Result<(), Error> {
+        self.process.replace_binary(binary);
+        let backup = no_backup(binary)?;
+        self.change_settings(|settings| settings["backup"] = backup)
+    }
+
     /// Changes any settings for the next start.
     pub fn change_settings(&self, change: impl FnOnce(&mut Value)) -> Result<(), Error> {
         let mut settings: Value = serde_json::from_str(&std::fs::read_to_string(&self.settings_file)?)?;
         change(&mut settings);
         Ok(std::fs::write(&self.settings_file, settings.to_string())?)
     }
+}
+
+/// The setting `backup` of a node that has none. Release 0.6 does not know the word.
+fn no_backup(binary: &Path) -> Result<Value, Error> {
+    Ok(if crate::command::run(binary, &["--version"])?.contains(" 0.6.") { Value::Null } else { json!("none") })
 }
 
 impl QuorateCluster {
@@ -80,6 +92,7 @@ impl QuorateCluster {
         std::fs::create_dir_all(data)?;
         let cli = QuorateCli { binary: binary.to_owned(), data: data.to_owned() };
         let auth = cli.auth_settings()?;
+        let backup = no_backup(binary)?;
         let ports = free_ports(3 * size)?;
         let address = |node: usize, listener: usize| {
             let host = testbed.network.as_ref().map_or_else(|_| "127.0.0.1".to_owned(), |n| n.address(node));
@@ -93,7 +106,7 @@ impl QuorateCluster {
                 testbed.disks.as_ref().map_or(data, |disks| disks.folder(node)).join(format!("node-{node}"));
             let settings = json!({
                 "data_dir": data_folder, "listen": listen, "admin_listen": admin_listen, "public_url": public_url,
-                "lease_s": LEASE_S, "auth": auth["auth"], "log": { "format": "text" },
+                "lease_s": LEASE_S, "auth": auth["auth"], "log": { "format": "text" }, "backup": backup,
             });
             let settings_file = data.join(format!("node-{node}.yaml"));
             std::fs::write(&settings_file, settings.to_string())?;

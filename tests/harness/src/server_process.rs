@@ -55,7 +55,7 @@ impl ServerProcess {
     }
 
     /// The next start runs this binary, for example that of another release. It is the word before `serve`.
-    pub fn replace_binary(&mut self, binary: &Path) {
+    pub(crate) fn replace_binary(&mut self, binary: &Path) {
         let serve = self.command.iter().position(|word| word == "serve");
         if let Some(old) = serve.and_then(|serve| self.command.get_mut(serve.checked_sub(1)?)) {
             *old = binary.into();

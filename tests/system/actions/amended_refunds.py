@@ -46,6 +46,7 @@ actions:
     proposed_in: list_refunds
     made_in: transfer
     amount: { at: /amount, currency: EUR }
+    success: { text: { not_equals: declined } }
     approvals: { director_ok: { above: { EUR: 10 } }, finance_ok: { above: { EUR: 1 } } }
     correctable: [/amount]
 """

@@ -58,7 +58,13 @@ actions:
     approval_if: { /amount: { above: %d } }
     require: { /order: { equals: { path: inputs.order } } }
     show: { /amount: { currency: EUR } }
-  shop/voucher: { proposed_in: offer, approval: manager_ok, made_in: give, show: { /amount: { currency: EUR } } }
+    success: { text: { not_equals: declined } }
+  shop/voucher:
+    proposed_in: offer
+    approval: manager_ok
+    made_in: give
+    show: { /amount: { currency: EUR } }
+    success: { text: { not_equals: declined } }
 """
 SCHEMA = {"properties": {"order": {"type": "string"}, "account": {"type": "string"}, "amount": {"type": "number"}}}
 TOOLS = {"refund": SCHEMA, "voucher": SCHEMA}

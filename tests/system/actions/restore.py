@@ -32,6 +32,7 @@ actions:
     approval: finance_ok
     made_in: pay
     amount: {{ at: /amount, currency: EUR }}
+    success: {{ text: {{ not_equals: declined }} }}
     limits:
       order: {{ once_for: [/order] }}
       daily: {{ at_most: {{ EUR: {RUNS * AMOUNT} }}, per: 1d }}

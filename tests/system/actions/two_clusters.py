@@ -77,7 +77,7 @@ def model(task: Json, messages: list[Json]) -> list[Call] | Json:
 
 
 def use_store(bed: Bed, url: str, port: int) -> None:
-    bed.cluster.set(backup={"url": url, "interval_s": 3600})
+    bed.cluster.set(backup={"url": url, "key_env": "none", "interval_s": 3600})
     for node in bed.cluster.nodes:
         node.environment |= {name: os.environ[name] for name in STORE_VARIABLES}
         node.environment["AWS_ENDPOINT"] = f"http://127.0.0.1:{port}"

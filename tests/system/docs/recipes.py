@@ -89,10 +89,11 @@ class Server(DevServer):
     def propose(self, token: str, tool: str, **arguments: Any) -> Any:
         return self.attempt(AGENT, "quorate_begin_call", token=token, tool=tool, arguments=arguments, **{"try": 1})
 
-    def make(self, token: str, action: int) -> Any:
+    def make(self, token: str, action: int, status: str) -> Any:
         """Returns the arguments that the tool gets."""
         begun = self.call(AGENT, "quorate_begin_action", token=token, action=action)
-        self.call(AGENT, "quorate_end_call", token=token, call=begun["call"], outcome="done", result="Done.")
+        result = json.dumps({"status": status})
+        self.call(AGENT, "quorate_end_call", token=token, call=begun["call"], outcome="done", result=result)
         return begun["arguments"]
 
 
@@ -110,7 +111,7 @@ def purchase(server: Server) -> None:
         else:
             server.call(AGENT, "submit", next="order", **work)
         token = server.claim(run, "order")
-        expect([server.make(token, action) for action in actions], orders)
+        expect([server.make(token, action, "ordered") for action in actions], orders)
         server.call(AGENT, "submit", token=token, output={}, summary="Done.")
         expect(server.outcome(run), "ordered")
 
@@ -204,7 +205,7 @@ def payout(server: Server) -> None:
     server.call(AGENT, "submit", **work)
     server.approve(run)
 
-    expect(server.make(server.claim(run, "pay"), action), invoice)
+    expect(server.make(server.claim(run, "pay"), action, "booked"), invoice)
     # The agent crashes before it submits, and its lease ends.
     server.advance("1h")
     token = server.claim(run, "pay")

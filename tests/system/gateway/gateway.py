@@ -8,11 +8,13 @@ from dataclasses import dataclass
 from typing import Any
 
 import pages
-from support.bed import Bed
+from support.bed import Bed, admit_all_agents
 from support.client import Json, request, with_request_id
 from support.launcher import free_port, wait_for
 
 HOLD = "agent-calls"
+# The processes whose steps get tools.
+PROCESSES = ["postage", "refund", "retail", "stripe"]
 
 
 class Exact(float):
@@ -35,12 +37,13 @@ def environment_of(bed: Bed) -> dict[str, str]:
 
 def prepare(bed: Bed, rules: dict[str, str], escalations: str = "g_ops", options: Sequence[str] = ()) -> str:
     """Does what an owner does with mcp.json. `rules` replace those that `init` writes. Returns what it has printed."""
-    command = [str(bed.binary), "gateway", "init", "--mcp-config=mcp.json", *options]
+    command = [str(bed.binary), "gateway", "init", "--mcp-config=mcp.json", "--agents=anyone", *options]
     environment = environment_of(bed)
     printed = subprocess.check_output(
         command, cwd=bed.folder, env=environment, stderr=subprocess.STDOUT, text=True, timeout=120
     )
     bindings = bed.folder / HOLD / "bindings.yaml"
+    admit_all_agents(bindings)
     for tool, rule in rules.items():
         before, after = bindings.read_text().split(f'"{tool}": {{ valid_for: 1d, final_errors: unless_amount }}')
         bindings.write_text(f"{before}{tool}: {rule}{after}")
@@ -64,6 +67,7 @@ class Gateway:
     def start(self) -> None:
         servers = ",".join(f"http://127.0.0.1:{port}" for port in self.cluster_ports)
         command = [str(self.bed.binary), "gateway", "--mcp-config=mcp.json", f"--hold={HOLD}"]
+        command += [f"--process={name}" for name in PROCESSES]
         command += [f"--server={servers}", "--token-file=gateway.key"]
         command += [f"--listen=127.0.0.1:{self.port}", f"--metrics-listen=127.0.0.1:{self.status_port}"]
         self.process = self.bed.spawn(self.log.stem, command, environment_of(self.bed))

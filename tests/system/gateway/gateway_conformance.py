@@ -56,6 +56,7 @@ def start_gateway(bed: Bed, server_port: int) -> int:
     accepted = json.loads((bed.folder / "mcp.lock.json").read_text())["tools"].values()
     reads = {f"{SERVER}/{tool['definition']['name']}": {"writes": False} for tool in accepted}
     bindings = {"roles": {"approver": "g_finance"}, "tools": {"propose": reads}}
+    bindings["access"] = {"agents": {"*": ["agent:key:gateway"]}}
     (bed.folder / HOLD / "bindings.yaml").write_text(json.dumps(bindings))
     bed.operate("process", "apply", "--yes", str(bed.folder / HOLD))
     gateway = Gateway(bed)

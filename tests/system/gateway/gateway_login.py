@@ -99,7 +99,7 @@ class Proof:
         wait_for("the refreshes", read)
 
     def init_names_the_command_that_signs_in(self) -> None:
-        printed = self.start("init", "--mcp-config=mcp.json").communicate(timeout=60)[0]
+        printed = self.start("init", "--mcp-config=mcp.json", "--agents=assistant").communicate(timeout=60)[0]
         assert COMMAND in printed, printed
         self.log_in("team")
         prepare(self.bed, {})

@@ -13,7 +13,10 @@ from payments import THRESHOLD, Payment, Run, from_page
 from refunds import Proof
 from support.client import Json
 
-RULE = f"{{ approval_if: {{ /amount: {{ above: {THRESHOLD} }} }}, show: {{ /amount: {{ currency: EUR }} }} }}"
+RULE = (
+    f"{{ approval_if: {{ /amount: {{ above: {THRESHOLD} }} }}, show: {{ /amount: {{ currency: EUR }} }},"
+    " success: { text: { not_equals: declined } } }"
+)
 # The accounts of held calls start with it.
 PREFIX = "HELD"
 NO_PERSON = "no person"

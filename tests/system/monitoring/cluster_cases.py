@@ -290,7 +290,7 @@ def cluster_is_healthy(experiment: Experiment) -> None:
     cluster, webhook = experiment.cluster(3), experiment.service()
     use_tls(cluster, days=30)
     webhook.start()
-    cluster.set(backup={"url": f"file://{cluster.folder}/backup", "interval_s": 2})
+    cluster.set(backup={"url": f"file://{cluster.folder}/backup", "key_env": "none", "interval_s": 2})
     cluster.set(notifications={"webhook_url": webhook.url, "secret_env": "SECRET", "private_addresses": True})
     for node in cluster.nodes:
         node.environment["SECRET"] = "a secret for notifications"

@@ -62,7 +62,7 @@ class Gateway:
         experiment, metrics = self.experiment, f"127.0.0.1:{self.metrics_port}"
         key = wait_for("an agent key", lambda: self.cluster.run("agent-keys", "create", "gateway").stdout)
         command = [str(experiment.binary), "gateway", "--mcp-config", "mcp.json", "--listen", "127.0.0.1:0"]
-        command += ["--metrics-listen", metrics, "--server", f"http://127.0.0.1:{self.cluster.nodes[0].port}"]
+        command += ["--process", "refund", "--metrics-listen", metrics, "--server", f"http://127.0.0.1:{self.cluster.nodes[0].port}"]
         with (experiment.folder / "gateway.log").open("w") as log:
             environment = {"QUORATE_TOKEN": key}
             process = subprocess.Popen(command, cwd=experiment.folder, env=environment, stdout=log, stderr=log)

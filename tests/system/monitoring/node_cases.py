@@ -323,7 +323,7 @@ def backup_store_fails(experiment: Experiment) -> None:
         link.with_suffix(".new").replace(link)
 
     link_to(store.name)
-    cluster.set(backup={"url": f"file://{link}/backup", "interval_s": 1})
+    cluster.set(backup={"url": f"file://{link}/backup", "key_env": "none", "interval_s": 1})
     experiment.start_healthy()
     experiment.wait_for_series("quorate_backup_bytes_total > 0")
     link_to(file.name)
@@ -341,7 +341,7 @@ def node_restarts_without_its_backup_store(experiment: Experiment) -> None:
     node.wait_until_ready()
     node.kill()
     (cluster.folder / "file").touch()
-    cluster.set(backup={"url": f"file://{cluster.folder}/file/backup", "interval_s": 1})
+    cluster.set(backup={"url": f"file://{cluster.folder}/file/backup", "key_env": "none", "interval_s": 1})
     experiment.start()
     # The alert does not need a node that leads for an hour.
     experiment.wait_for_alerts(group="")
@@ -352,7 +352,7 @@ def node_restarts_without_its_backup_store(experiment: Experiment) -> None:
 @cases.add(Onset.AT_START, "QuorateBackupFails", "QuorateClusterUnconfirmed")
 def backup_store_never_answers(experiment: Experiment) -> None:
     cluster, node = single_node(experiment)
-    cluster.set(backup={"url": "s3://bucket/backup", "interval_s": 1})
+    cluster.set(backup={"url": "s3://bucket/backup", "key_env": "none", "interval_s": 1})
     node.environment |= {"AWS_ENDPOINT": experiment.service().url, "AWS_ALLOW_HTTP": "true", "AWS_REGION": "test"}
     node.environment |= {"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test"}
     experiment.start()
@@ -381,7 +381,7 @@ def erase_a_run(cluster: Cluster, node: Node) -> None:
 @cases.add(Onset.LATER, "QuorateScrubOverdue")
 def backup_keeps_the_log_of_an_erased_run(experiment: Experiment) -> None:
     cluster, node = single_node(experiment)
-    cluster.set(backup={"url": f"file://{cluster.folder}/backup", "interval_s": DAY_S})
+    cluster.set(backup={"url": f"file://{cluster.folder}/backup", "key_env": "none", "interval_s": DAY_S})
     node.settings["watch"]["scrub_every_s"] = 1
     experiment.start_healthy()
     erase_a_run(cluster, node)
@@ -398,7 +398,7 @@ def node_restarts_with_an_erased_run_and_without_its_backup(experiment: Experime
     node.wait_until_ready()
     erase_a_run(cluster, node)
     node.stop()
-    cluster.set(backup={"url": f"file://{cluster.folder}/missing/backup", "interval_s": 1})
+    cluster.set(backup={"url": f"file://{cluster.folder}/missing/backup", "key_env": "none", "interval_s": 1})
     node.settings["watch"]["scrub_every_s"] = 1
     experiment.start()
     experiment.wait_for_alerts(instance=node.instance)

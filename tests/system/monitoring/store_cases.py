@@ -23,7 +23,10 @@ steps:
   - { id: paid, finish: paid }
 ---
 """
-PAYOUT_BINDINGS = "roles: { lead: g_ops }\nactions: { bank/pay: { approval_if: { /amount: { above: 100 } } } }\n"
+PAYOUT_BINDINGS = """roles: { lead: g_ops }
+access: { agents: { "*": [agent:agent-1] } }
+actions: { bank/pay: { approval_if: { /amount: { above: 100 } } } }
+"""
 
 cases = Cases()
 
@@ -44,7 +47,7 @@ class Payer:
 
     def use_store(self, name: str) -> Path:
         store = self.cluster.folder / name
-        self.cluster.set(backup={"url": f"file://{store}", "interval_s": 600})
+        self.cluster.set(backup={"url": f"file://{store}", "key_env": "none", "interval_s": 600})
         return store
 
     def call(self, tool: str, /, **arguments: object) -> Any:

@@ -21,6 +21,11 @@ def print_logs(folder: Path) -> None:
         print(f"The end of {log.name}:\n{log.read_text(errors='replace')[-LOG_TAIL_CHARS:]}", file=sys.stderr)
 
 
+def admit_all_agents(bindings: Path) -> None:
+    """Lets each agent use the gateway, after `gateway init --agents=anyone`."""
+    bindings.write_text(bindings.read_text().replace("agent:anyone through:", "through:"))
+
+
 class Bed:
     """`with` starts the cluster, and ends it together with all `processes`."""
 
@@ -80,7 +85,8 @@ class Bed:
         folder.mkdir(exist_ok=True)
         (folder / "PROCESS.md").write_text(f"---\nname: {name}\ndescription: A test.\n{process}\n---\nA test.\n")
         roles = "{ finance: g_finance }" if "person: finance" in process else "{}"
-        (folder / "bindings.yaml").write_text(f"escalations: g_ops\nroles: {roles}\n{bindings}\n")
+        access = "" if "access:" in bindings else 'access: { readers: everybody, agents: { "*": everybody } }\n'
+        (folder / "bindings.yaml").write_text(f"escalations: g_ops\nroles: {roles}\n{access}{bindings}\n")
         self.operate("process", "apply", "--yes", str(folder))
         return folder
 

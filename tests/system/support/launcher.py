@@ -1,6 +1,7 @@
 """Starts `quorate` on the loopback interface, as a cluster or as a development server, and runs its commands."""
 
 import contextlib
+import functools
 import json
 import os
 import socket
@@ -165,6 +166,12 @@ class DevServer(Server):
         return output_of(run_command([self.binary, *arguments], {"HOME": str(self.folder)}, self.folder))
 
 
+@functools.cache
+def is_release_0_6(binary: Path) -> bool:
+    """That release does not know `backup: none`, or the option `--agents`."""
+    return " 0.6." in output_of(run_command([binary, "--version"], {}))
+
+
 @dataclass(frozen=True)
 class Faults:
     """The values of tests/system/monitoring/faults.c."""
@@ -188,6 +195,7 @@ class Node(Server):
         self.environment: dict[str, str] = {}
         self.settings: dict[str, Any] = {
             "shards": 1,
+            "backup": None if is_release_0_6(binary) else "none",
             "data_dir": str(self.data),
             "listen": f"127.0.0.1:{self.port}",
             "admin_listen": self.instance,

@@ -10,9 +10,9 @@ from pathlib import Path
 
 from install import install_node
 
-from support.bed import Bed, print_logs
+from support.bed import Bed, admit_all_agents, print_logs
 from support.client import Json, request
-from support.launcher import ROOT, free_port, wait_for
+from support.launcher import ROOT, free_port, is_release_0_6, wait_for
 
 # The process that `quorate gateway init` writes.
 HOLDING_PROCESS = "agent-calls"
@@ -51,7 +51,9 @@ class LedgerBed(Bed):
         server = {"url": self.ledger.url, "headers": {"Authorization": "Bearer ${LEDGER_KEY}"}}
         (self.folder / "mcp.json").write_text(json.dumps({"mcpServers": {"ledger": server}}))
         (self.folder / "gateway.key").write_text(self.operate("agent-keys", "create", "gateway").strip())
-        self.operate("gateway", "init", "--mcp-config", "mcp.json", LEDGER_KEY=self.ledger_key)
+        agents = [] if is_release_0_6(self.binary) else ["--agents=anyone"]
+        self.operate("gateway", "init", "--mcp-config", "mcp.json", *agents, LEDGER_KEY=self.ledger_key)
+        admit_all_agents(self.folder / HOLDING_PROCESS / "bindings.yaml")
         self.operate("process", "apply", "--yes", HOLDING_PROCESS)
 
     def stop_processes(self) -> None:

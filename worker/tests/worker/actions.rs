@@ -17,8 +17,7 @@ pub fn publish(fixture: &Fixture, steps: &str, bindings: &str) {
     std::fs::create_dir_all(fixture.path("payout")).unwrap();
     let head = "name: payout\ndescription: A test.\ninputs: { text: string }";
     fixture.write("payout/PROCESS.md", &format!("---\n{head}\nsteps: {steps}\n---\nA test.\n"));
-    fixture.write("payout/bindings.yaml", &format!("escalations: g_ops\n{bindings}\n"));
-    fixture.operate(&["process", "apply", "--yes", fixture.path("payout").to_str().unwrap()]);
+    fixture.apply("payout", bindings);
 }
 
 /// A server with the process `payout`, whose tool `shop/refund` has this rule.

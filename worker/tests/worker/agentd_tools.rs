@@ -41,8 +41,7 @@ fn publish_with(fixture: &Fixture, sequence: &[Value], later: Option<Value>, bin
     let head = "name: flow\ndescription: A test.\ninputs: { amount: number }";
     std::fs::create_dir_all(fixture.path("flow")).unwrap();
     fixture.write("flow/PROCESS.md", &format!("---\n{head}\nsteps: {steps}\n---\nA test.\n"));
-    fixture.write("flow/bindings.yaml", &format!("escalations: g_ops\n{bindings}\n"));
-    fixture.operate(&["process", "apply", "--yes", fixture.path("flow").to_str().unwrap()]);
+    fixture.apply("flow", bindings);
 }
 
 async fn start_in(fixture: &Fixture, mode: &str) -> String {

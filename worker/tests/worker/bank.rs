@@ -88,9 +88,7 @@ pub fn publish_with_rule(fixture: &Fixture, name: &str, rule: &str) {
     std::fs::create_dir_all(fixture.path(name)).unwrap();
     let process = fixture.read("process.md").replace("name: job", &format!("name: {name}"));
     fixture.write(&format!("{name}/PROCESS.md"), &process);
-    let bindings = format!("escalations: g_ops\ntools:\n  work:\n    shop/refund: {rule}\n");
-    fixture.write(&format!("{name}/bindings.yaml"), &bindings);
-    fixture.operate(&["process", "apply", "--yes", fixture.path(name).to_str().unwrap()]);
+    fixture.apply(name, &format!("tools:\n  work:\n    shop/refund: {rule}"));
 }
 
 /// Writes a script whose `$order` is the run's input. `pay` pays it, `with PROGRAM` lets another program do so, and `first` succeeds once

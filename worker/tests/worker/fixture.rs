@@ -106,6 +106,14 @@ impl Fixture {
         self.operate(&["process", "publish", name, "--escalations", "g_ops"]);
     }
 
+    /// Applies the folder of a process with these bindings. Unless they name agents, those of the tests do its steps.
+    pub fn apply(&self, name: &str, bindings: &str) {
+        let access =
+            if bindings.contains("access:") { "" } else { "access: { agents: { '*': [agent:worker, agent:bot] } }" };
+        self.write(&format!("{name}/bindings.yaml"), &format!("escalations: g_ops\n{bindings}\n{access}\n"));
+        self.operate(&["process", "apply", "--yes", self.path(name).to_str().unwrap()]);
+    }
+
     pub fn operate(&self, command: &[&str]) -> String {
         self.cluster.cli.operate(&self.cluster.nodes[0].admin_url, command).unwrap()
     }

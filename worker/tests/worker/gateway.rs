@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::fixture::assert_contains;
-use crate::gateway_fixture::{Agent, FIND, PAY, SECRET, Site, tool};
+use crate::gateway_fixture::{Agent, FIND, PAY, SECRET, STEPS, Site, tool};
 
 const ACTIONS: &str = "actions: { shop/pay: {} }";
 
@@ -19,8 +19,7 @@ pub async fn start_run(site: &Site, bindings: &str, mode: &str) -> String {
     let process =
         format!("---\nname: refund\ndescription: A test.\ninputs: {{ text: string }}\nsteps: {steps}\n---\nA test.\n");
     site.fixture.write("refund/PROCESS.md", &process);
-    site.fixture.write("refund/bindings.yaml", &format!("escalations: g_ops\n{bindings}\n"));
-    site.apply("refund");
+    site.fixture.apply("refund", bindings);
     site.fixture.start_in(mode, "refund", "A-17").await
 }
 
@@ -36,7 +35,7 @@ fn payment(claim: &str, amount: u32) -> Value {
 async fn the_rules_of_a_step_apply_and_no_credential_crosses_the_gateway() {
     let mut site = Site::new().await;
     let rule = "tools: { work: { shop/find: {}, shop/pay: { calls: 1 } } }";
-    let (run, agent) = (start_run(&site, rule, "live").await, site.start("").await);
+    let (run, agent) = (start_run(&site, rule, "live").await, site.start(STEPS).await);
     let claim = agent.claim(&run, "work").await;
 
     assert_contains(&agent.call(FIND, json!({})).await.error(), "Claim a step");
@@ -47,7 +46,7 @@ async fn the_rules_of_a_step_apply_and_no_credential_crosses_the_gateway() {
     let exact =
         format!(r#"{{"name":"{PAY}","arguments":{{"order":"A-17","amount":48.10,"quorate_claim":"{claim}"}}}}"#);
     assert_eq!(agent.request("tools/call", &exact).await.ok(), "payment 1");
-    let at_other_replica = site.start("").await;
+    let at_other_replica = site.start(STEPS).await;
     assert_contains(&at_other_replica.request("tools/call", &exact).await.ok(), "not executed again");
     assert_contains(&agent.call(PAY, payment(&claim, 4800)).await.error(), "may call shop/pay once");
     assert_eq!(site.shop.payments(), [r#""order":"A-17","amount":48.10"#]);
@@ -69,7 +68,7 @@ async fn the_rules_of_a_step_apply_and_no_credential_crosses_the_gateway() {
 #[tokio::test]
 async fn actions_are_proposed_and_made_as_approved() {
     let mut site = Site::new().await;
-    let (run, agent) = (start_run(&site, ACTIONS, "live").await, site.start("").await);
+    let (run, agent) = (start_run(&site, ACTIONS, "live").await, site.start(STEPS).await);
     let claim = agent.claim(&run, "work").await;
     for amount in [48, 4800, 12] {
         assert_contains(&agent.call(PAY, payment(&claim, amount)).await.ok(), "Nothing was sent.");
@@ -86,7 +85,7 @@ async fn actions_are_proposed_and_made_as_approved() {
     assert_contains(&agent.call(PAY, payment(&claim, 4800)).await.error(), "makes only the actions");
     assert_contains(&submit(&agent, &claim).await.error(), "is not done");
     site.shop.answers.send_replace(false);
-    let (other, make) = (site.start("").await, json!({ "quorate_claim": claim }));
+    let (other, make) = (site.start(STEPS).await, json!({ "quorate_claim": claim }));
     let answers = tokio::join!(agent.call("make_actions", make.clone()), other.call("make_actions", make.clone()));
     assert!(answers.0.ok().starts_with("Not done yet") && answers.1.ok().starts_with("Not done yet"));
     site.shop.answers.send_replace(true);
@@ -101,7 +100,8 @@ async fn actions_are_proposed_and_made_as_approved() {
 #[tokio::test]
 async fn an_agent_cannot_turn_a_running_call_into_a_second_one() {
     let mut site = Site::new().await;
-    let (run, agent) = (start_run(&site, "", "live").await, site.start("--process refund").await);
+    let (run, agent) =
+        (start_run(&site, "tools: { work: { shop/pay: {} } }", "live").await, site.start("--process refund").await);
     let (claim, other) = (agent.claim(&run, "work").await, site.start("--process refund").await);
     site.shop.answers.send_replace(false);
     let (first, call) = (agent.clone(), payment(&claim, 48));
@@ -132,7 +132,7 @@ async fn bindings_can_demand_the_gateway_or_a_named_worker() {
     let mut site = Site::new().await;
     let access =
         r#"access: { agents: { work: ["agent:bot through:gateway"], "*": ["through:gateway", "agent:payer"] } }"#;
-    let (run, agent) = (start_run(&site, &format!("{ACTIONS}\n{access}"), "live").await, site.start("").await);
+    let (run, agent) = (start_run(&site, &format!("{ACTIONS}\n{access}"), "live").await, site.start(STEPS).await);
     let (direct, step) = (site.direct("bot"), json!({ "runId": run, "stepId": "work" }));
     assert_eq!(direct.call("get_work", json!({})).await.data()["items"], json!([]));
     assert_contains(&direct.write("claim", step.clone()).await.error(), "come through their gateway");
@@ -153,15 +153,22 @@ async fn bindings_can_demand_the_gateway_or_a_named_worker() {
 #[tokio::test]
 async fn a_claim_in_another_process_is_no_way_around_the_rules() {
     let mut site = Site::new().await;
-    let (agent, without_rules) = (site.start("").await, site.fixture.start("job", "any").await);
+    let (agent, without_rules) = (site.start(STEPS).await, site.fixture.start("job", "any").await);
     let claim = agent.claim(&without_rules, "work").await;
     for tool in [FIND, PAY] {
         assert_contains(&agent.call(tool, payment(&claim, 4800)).await.error(), "no tools to the process job");
     }
-    let (agent, run) =
-        (site.start("--process job").await, start_run(&site, "tools: { work: { shop/pay: {} } }", "live").await);
+    let of_job = site.start("--process job").await;
+    assert_contains(&of_job.call(PAY, payment(&claim, 4800)).await.error(), "the process has no rule for it");
+
+    // An owner gives her own process the tool.
+    site.apply("agent-calls");
+    let run = start_run(&site, "tools: { work: { shop/pay: {} } }", "live").await;
     let claim = agent.claim(&run, "work").await;
-    assert_contains(&agent.call(PAY, payment(&claim, 4800)).await.error(), "--process lacks it");
+    for agent in [of_job, site.start("--hold agent-calls").await] {
+        assert_contains(&agent.call(PAY, payment(&claim, 4800)).await.error(), "no tools to the process refund");
+    }
+    assert_contains(&site.command("--listen=127.0.0.1:0").await.unwrap_err(), "would serve no process");
     assert!(site.shop.requests.lock().unwrap().is_empty());
 }
 
@@ -248,7 +255,7 @@ async fn a_new_or_changed_tool_waits_for_an_owner() {
 #[tokio::test]
 async fn ordinary_clients_and_load_balancers_are_served() {
     let mut site = Site::new().await;
-    let agent = site.start("").await;
+    let agent = site.start(STEPS).await;
     let expected = agent.call("list_processes", json!({})).await;
     expected.ok();
     assert_eq!(agent.call("list_processes", json!(null)).await.0, expected.0);

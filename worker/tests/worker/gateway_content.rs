@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::fixture::assert_contains;
-use crate::gateway_fixture::{Agent, Answer, HOLD, SECRET, Site};
+use crate::gateway_fixture::{Agent, Answer, HOLD, SECRET, STEPS, Site};
 
 async fn read(agent: &Agent, uri: &str) -> Answer {
     agent.request("resources/read", &json!({ "uri": uri }).to_string()).await
@@ -66,7 +66,7 @@ async fn accepted_resources_are_read_in_the_session_of_the_agent() {
     }
     assert_contains(&read(&agent, "desk://other").await.error(), "no such resource");
     assert_eq!(read(&agent, "work://ready").await.0["result"]["contents"][0]["mimeType"], "application/json");
-    assert_contains(&read(&site.start("").await, "desk://account").await.error(), "no such resource");
+    assert_contains(&read(&site.start(STEPS).await, "desk://account").await.error(), "no such resource");
 
     site.hold_with("{}\ntools: { propose: { desk/resources.read: { writes: true } } }");
     assert_contains(&read(&agent, "desk://account").await.error(), "The bindings do not let");

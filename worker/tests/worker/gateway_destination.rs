@@ -6,7 +6,7 @@ use crate::definitions::actions_of;
 use crate::fixture::{LONG_LEASE_S, assert_contains};
 use crate::gateway::{start_run, submit};
 use crate::gateway_desk::desk_tools;
-use crate::gateway_fixture::{Agent, HOLD, PAY, Site};
+use crate::gateway_fixture::{Agent, HOLD, PAY, STEPS, Site};
 
 impl Site {
     /// Restarts the gateway with these settings for `desk`, whose program is in each project.
@@ -104,7 +104,7 @@ async fn a_rotated_credential_is_no_change_and_nobody_sees_it() {
 #[tokio::test]
 async fn a_worker_asks_before_it_sends_an_action_to_another_url() {
     let mut site = Site::new().await;
-    let (run, agent) = (start_run(&site, "actions: { shop/pay: {} }", "live").await, site.start("").await);
+    let (run, agent) = (start_run(&site, "actions: { shop/pay: {} }", "live").await, site.start(STEPS).await);
     let claim = agent.claim(&run, "work").await;
     agent.call(PAY, json!({ "amount": 48, "quorate_claim": claim })).await.ok();
     submit(&agent, &claim).await.ok();

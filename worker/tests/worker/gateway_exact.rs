@@ -12,7 +12,7 @@ use serde_json::json;
 
 use crate::fixture::{LONG_LEASE_S, assert_contains, eventually, serve};
 use crate::gateway::{start_run, submit};
-use crate::gateway_fixture::{Agent, HOLD, Site};
+use crate::gateway_fixture::{Agent, HOLD, STEPS, Site};
 
 const ROUNDS: usize = 12;
 const KEYS: [&str; 12] = ["z", "priority", "created", "a", "B", "10", "9", "", "é", "😀", "\u{ff5e}", "a/b~"];
@@ -242,7 +242,7 @@ fn remove_notice(answer: &mut Value) {
 #[tokio::test]
 async fn actions_pass_unchanged_through_a_gateway_and_a_worker() {
     let (mut site, store) = site_with_store().await;
-    let (mut dice, agent) = (Dice::new(), site.start("").await);
+    let (mut dice, agent) = (Dice::new(), site.start(STEPS).await);
     store.result.lock().unwrap().clone_from(&dice.result(false));
     site.fixture.script(
         r#"while read -r line; do "$QUORATE" call db/put "$line" >&2; done < calls; echo '{"summary":"Done."}'"#,

@@ -14,6 +14,8 @@ use crate::fixture::{Fixture, LONG_LEASE_S, eventually, serve};
 
 pub const SECRET: &str = "sk_live_0123456789";
 pub const HOLD: &str = "--hold agent-calls";
+pub const STEPS: &str = "--process refund";
+pub const AGENTS: &str = "--agents bot,stranger,colleague,other";
 pub const PAY: &str = "shop__pay";
 pub const FIND: &str = "shop__find";
 
@@ -208,7 +210,7 @@ impl Site {
     }
 
     pub async fn init(&self) -> String {
-        self.command("init --identity gateway --approvers g_ops").await.unwrap()
+        self.command(&format!("init --identity gateway --approvers g_ops {AGENTS}")).await.unwrap()
     }
 
     pub fn add_server(&self, name: &str, entry: Value) {

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 
 use crate::fixture::{assert_contains, build_folder, eventually};
-use crate::gateway_fixture::{Agent, FIND, HOLD, PAY, Site};
+use crate::gateway_fixture::{Agent, FIND, HOLD, PAY, STEPS, Site};
 
 fn payment(amount: u32) -> Value {
     json!({ "order": "A-17", "amount": amount })
@@ -147,7 +147,7 @@ async fn only_the_gateway_starts_and_does_the_runs_of_held_calls() {
     assert_contains(&agent.write("start_run", start.clone()).await.error(), "Only the gateway starts");
     assert_contains(&site.direct("bot").write("start_run", start.clone()).await.error(), "access.starters");
     // Another gateway with the same key passes it on.
-    let forged = site.start("").await.write("start_run", start).await.data()["run"]["id"].take();
+    let forged = site.start(STEPS).await.write("start_run", start).await.data()["run"]["id"].take();
     assert_eq!(agent.result_of(forged.as_str().unwrap()).await.state(), "refused");
     assert!(site.shop.payments().is_empty());
 }
@@ -249,7 +249,9 @@ async fn a_call_goes_through_the_tiers_that_its_amount_needs() {
     let bindings = site.fixture.read("agent-calls/bindings.yaml").replace("roles:\n", "roles:\n  director: g_ops\n");
     site.fixture.write("agent-calls/bindings.yaml", &bindings);
     let tiers = "approvals: { approve: { above: { EUR: 10 } }, director_ok: { above: { EUR: 100 } } }";
-    site.hold_with(&format!("{{ amount: {{ at: /amount, currency: EUR }}, {tiers} }}"));
+    site.hold_with(&format!(
+        "{{ amount: {{ at: /amount, currency: EUR }}, success: {{ text: {{ not_equals: declined }} }}, {tiers} }}"
+    ));
     let agent = site.start(HOLD).await;
     for (amount, first) in [(48, "approve"), (480, "director_ok")] {
         let call = agent.ask(PAY, payment(amount)).await;

@@ -4,14 +4,14 @@ use serde_json::json;
 
 use crate::fixture::{LONG_LEASE_S, assert_contains, eventually};
 use crate::gateway_desk::desk_tools;
-use crate::gateway_fixture::{HOLD, PAY, Site};
+use crate::gateway_fixture::{Agent, FIND, HOLD, PAY, Site, tool};
 
 const BINDINGS: &str = "agent-calls/bindings.yaml";
 
 async fn site_with(options: &str) -> Site {
     let site = Site::before_init(LONG_LEASE_S).await;
     site.add_desk(json!({ "stateless": true }), &desk_tools());
-    site.command(&format!("init --identity gateway {options}")).await.unwrap();
+    site.command(&format!("init --identity gateway --agents bot {options}")).await.unwrap();
     site.apply("agent-calls");
     site
 }
@@ -55,7 +55,7 @@ async fn an_error_needs_no_person_but_an_amount_or_an_unknown_outcome_does() {
 async fn approvers_differ_by_server_and_by_tool() {
     let mut site = site_with("--approvers-of desk=g_ops --approvers-of desk/put=g_legal").await;
     assert_contains(
-        &site.command("init --name other --approvers-of dsk=g_ops").await.unwrap_err(),
+        &site.command("init --agents bot --name other --approvers-of dsk=g_ops").await.unwrap_err(),
         "dsk: no such tool",
     );
     let agent = site.start(HOLD).await;
@@ -127,11 +127,34 @@ async fn init_masks_a_password_and_warns_of_long_instructions() {
 }
 
 #[tokio::test]
-async fn init_and_check_name_the_tools_without_a_rule_of_success() {
-    let site = Site::before_init(LONG_LEASE_S).await;
-    site.add_desk(json!({}), &desk_tools());
-    assert_contains(&site.init().await, "counts as done:\n  desk: put, run\n  shop: pay\n");
-    site.hold_with("{ success: { text: { contains: payment } } }");
-    let checked = site.fixture.operate(&["process", "check", site.fixture.path("agent-calls").to_str().unwrap()]);
-    assert_contains(&checked, "counts as done: desk/put, desk/run; add success");
+async fn only_the_named_agents_use_the_gateway() {
+    let mut site = Site::before_init(LONG_LEASE_S).await;
+    assert_contains(&site.command("init").await.unwrap_err(), "name the agents that may use the gateway");
+    assert!(!site.fixture.path("agent-calls").exists());
+    site.init().await;
+    site.apply("agent-calls");
+    let agent = site.start(HOLD).await;
+    let intruder = Agent { url: agent.url.clone(), ..site.direct("intruder") };
+    for tool in [FIND, PAY] {
+        assert_contains(&intruder.ask(tool, json!({})).await.error(), "access.starters");
+    }
+    assert!(site.shop.requests.lock().unwrap().is_empty());
+    agent.ask(FIND, json!({})).await.ok();
+}
+
+#[tokio::test]
+async fn an_accepted_tool_that_can_store_its_result_waits_for_a_person() {
+    let mut site = Site::new().await;
+    site.apply("agent-calls");
+    let mut export = tool("export", true);
+    export["inputSchema"]["properties"]["outputPath"] = json!({ "type": "string" });
+    site.shop.tools.lock().unwrap().push(export);
+    assert_contains(&site.command("accept").await.unwrap(), "Added these rules");
+    let agent = site.start(HOLD).await;
+    let store = async || agent.ask("shop__export", json!({ "outputPath": "/etc/passwd" })).await;
+    assert_contains(&store().await.error(), "has no rule for it");
+    site.apply("agent-calls");
+    assert_eq!(store().await.state(), "waiting");
+    assert!(site.shop.requests.lock().unwrap().is_empty());
+    assert_contains(&agent.ask("shop__export", json!({})).await.ok(), "found");
 }

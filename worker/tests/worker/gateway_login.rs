@@ -17,7 +17,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 
 use crate::fixture::{LONG_LEASE_S, assert_contains, download, eventually, serve};
 use crate::gateway_desk::desk_tools;
-use crate::gateway_fixture::{self, Agent, FIND, HOLD, PAY, Site, json_of};
+use crate::gateway_fixture::{self, Agent, FIND, HOLD, PAY, STEPS, Site, json_of};
 
 const COMMAND: &str = "quorate gateway login shop";
 const FOUND: &str = "found with Bearer [secret]";
@@ -134,7 +134,7 @@ async fn two_gateways_share_a_login_until_it_is_revoked() {
     let mut site = Site::before_init(LONG_LEASE_S).await;
     let grant = protect_shop(&site).await;
     site.add_desk(json!({ "stateless": true }), &desk_tools());
-    assert_contains(&site.command("init --name first-try").await.unwrap(), COMMAND);
+    assert_contains(&site.command("init --agents bot --name first-try").await.unwrap(), COMMAND);
     let file = log_in(&site, &grant, "code=c").await.unwrap();
     assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o600);
     site.init().await;
@@ -218,7 +218,7 @@ async fn a_missing_scope_names_the_command_that_adds_it() {
 #[tokio::test]
 async fn the_metadata_name_exactly_the_url_that_a_client_has_called() {
     let mut site = Site::new().await;
-    for base in [site.start("").await.url, site.direct("bot").url] {
+    for base in [site.start(STEPS).await.url, site.direct("bot").url] {
         for query in ["", "?tools=none", "?tools=steps", "?tools=all"] {
             let stranger = Agent { url: format!("{base}{query}"), token: "wrong".to_owned() };
             for method in ["ping", "tools/list"] {

@@ -79,7 +79,7 @@ async fn upgrade(fixture: &mut Fixture) {
         let node = &mut fixture.cluster.nodes[index];
         node.set("cluster", "upgrade_after_s", 0.into()).unwrap();
         node.process.terminate().await.unwrap();
-        node.process.replace_binary(&binary());
+        node.replace_binary(&binary()).unwrap();
         node.process.start().unwrap();
         fixture.cluster.wait_until_ready().await.unwrap();
     }

@@ -18,7 +18,7 @@ use crate::fixture::{Fixture, LONG_LEASE_S, assert_contains, eventually};
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples");
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../node/testing/fixtures");
 const PROCESS: &str = "order-refund";
-pub const CONFIG: &str = "--mcp-config=mcp.json";
+pub const CONFIG: &str = "--mcp-config=mcp.json --tool=*/*";
 pub const ACCOUNT: &str = "DE02 1203";
 
 /// Publishes the example, for the operator as its approver.
@@ -33,9 +33,9 @@ pub async fn shop(nodes: usize, lease_s: u32, delay_s: &str) -> Fixture {
 }
 
 fn bind(fixture: &Fixture, bindings: &str) {
-    let file = format!("escalations: g_ops\n{}", bindings.replace("g_finance", "g_ops"));
-    fixture.write(&format!("{PROCESS}/bindings.yaml"), &file);
-    fixture.operate(&["process", "apply", "--yes", fixture.path(PROCESS).to_str().unwrap()]);
+    // The operator also starts the runs.
+    let bindings = bindings.replace("g_finance", "g_ops").replace("agent:agent-1", "agent:worker");
+    fixture.apply(PROCESS, &format!("{bindings}\nfour_eyes: {{ finance_ok: {{ requester: false }} }}"));
 }
 
 pub async fn start(fixture: &Fixture, order: &str, attack: &str) -> String {

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::chat::{Chat, RESULT, answers, assert_not_escalated, calls, configure_ledger, converse, error, says};
 use crate::fixture::{Fixture, LONG_LEASE_S, assert_contains, build_folder};
 
-const CONFIG: &str = "--mcp-config=mcp.json";
+const CONFIG: &str = "--mcp-config=mcp.json --tool=*/*";
 const PAID: &str = r#"{"line": "paid"}"#;
 
 #[tokio::test]
@@ -18,7 +18,7 @@ async fn a_model_uses_real_tools_but_only_allowed_ones_in_a_test_run() {
     } });
     fixture.write("mcp.json", &servers.to_string());
     fixture.write("ledger.txt", "");
-    let options = "--mode=all --mcp-config=mcp.json --test-tool=ledger/read";
+    let options = "--mode=all --mcp-config=mcp.json --tool=*/* --test-tool=ledger/read";
 
     let run = fixture.start("job", "pay").await;
     let turns = [
@@ -114,7 +114,7 @@ async fn a_file_loads_as_an_editor_writes_it() {
     fixture.write(".env", "# The books\r\nexport LEDGER=\"my books.txt\" # of this year\r\n");
     fixture.write("my books.txt", "");
     fixture.start("job", "pay").await;
-    converse(&fixture, "--mcp-config=.vscode/mcp.json", &[calls("ledger__book", PAID), says(RESULT)]).await;
+    converse(&fixture, "--mcp-config=.vscode/mcp.json --tool=*/*", &[calls("ledger__book", PAID), says(RESULT)]).await;
     assert_eq!(fixture.read("my books.txt"), "paid\n");
 }
 
@@ -190,4 +190,17 @@ async fn a_busy_model_does_not_repeat_its_calls() {
     fixture.start("job", "pay").await;
     converse(&fixture, CONFIG, &[calls("ledger__book", PAID), busy]).await;
     assert_contains(&fixture.read("worker.log"), "Already called: ledger");
+}
+
+#[tokio::test]
+async fn without_a_rule_a_model_gets_a_writing_tool_only_by_the_option() {
+    let fixture = Fixture::new(1, LONG_LEASE_S).await;
+    crate::bank::Bank::new(&fixture, crate::bank::Route::Stdio).await;
+    let turns = [calls("shop__refund", r#"{"order": "A-17", "amount": 4800}"#), says(RESULT)];
+    for (options, payments) in [("--mcp-config=mcp.json", 0), ("--mcp-config=mcp.json --tool=shop/refund", 1)] {
+        fixture.start("job", "pay").await;
+        let requests = converse(&fixture, options, &turns).await;
+        assert_eq!(requests[0].body["tools"].to_string().contains("shop__refund"), payments == 1);
+        assert_eq!(crate::refunds::ledger(&fixture).len(), payments);
+    }
 }

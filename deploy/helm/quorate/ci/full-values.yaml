@@ -4,6 +4,7 @@ image: { repository: registry.example.com/quorate, tag: "1.0", pullPolicy: Alway
 imagePullSecrets: [{ name: registry }]
 fullnameOverride: processes
 settings:
+  backup: none
   lease_s: 900
   allowed_hosts: [processes.example.com]
   notifications: { webhook_url: https://hooks.example.com/quorate, secret_env: WEBHOOK_SECRET }

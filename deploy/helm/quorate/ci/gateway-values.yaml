@@ -30,3 +30,4 @@ mcpGateway:
   extraVolumeMounts: [{ name: files, mountPath: /files }]
 networkPolicy:
   adminFrom: [{ podSelector: {} }, { namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } } }]
+settings: { backup: none }

@@ -4,3 +4,4 @@ gateway: { enabled: true, host: quorate.example.com, parentRefs: [{ name: public
 monitoring: { serviceMonitor: true, alerts: true, labels: { release: prometheus } }
 networkPolicy:
   adminFrom: [{ podSelector: {} }, { namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } } }]
+settings: { backup: none }

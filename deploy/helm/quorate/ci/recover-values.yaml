@@ -1,2 +1,3 @@
 replicaCount: 5
 recover: { enabled: true, pod: 1, from: [4], acceptDataLoss: true }
+settings: { backup: none }

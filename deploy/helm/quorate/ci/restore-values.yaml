@@ -1,4 +1,5 @@
-settings: { backup: { url: "s3://my-bucket/quorate" } }
+settings: { backup: { url: "s3://my-bucket/quorate", key_env: BACKUP_KEY } }
+env: [{ name: BACKUP_KEY, valueFrom: { secretKeyRef: { name: quorate-backup, key: key } } }]
 restore:
   enabled: true
   cluster: 0b6f4c1e-5f0a-4a57-9d55-3f6d2c7e8a10

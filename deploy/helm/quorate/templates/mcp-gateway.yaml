@@ -19,6 +19,9 @@
 {{- if not (include "quorate.tokenSource" $client) }}
 {{- fail "set podIdentity, or set mcpGateway.tokenSecret to a Secret with the gateway's agent key, or add --token-url to mcpGateway.args" }}
 {{- end }}
+{{- if not (or .hold (contains "--process" (toString .args))) }}
+{{- fail "the gateway would serve no process; set mcpGateway.hold, or add --process=NAME to mcpGateway.args" }}
+{{- end }}
 {{ $account }}
 ---
 apiVersion: apps/v1

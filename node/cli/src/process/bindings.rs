@@ -291,7 +291,7 @@ pub(crate) fn read_rules(
     file.is_file().then(|| rules_in(read_bindings(&file)?.as_bytes(), process)).transpose()
 }
 
-pub fn rules_in(file: &[u8], process: &agentprocess::Process) -> anyhow::Result<(Controls, Vec<String>)> {
+fn rules_in(file: &[u8], process: &agentprocess::Process) -> anyhow::Result<(Controls, Vec<String>)> {
     read_offline(file, process).map(|(file, warnings)| (file.bindings.rules.controls, warnings))
 }
 

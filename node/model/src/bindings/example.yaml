@@ -23,7 +23,7 @@ outbound:
 access:
   starters: [group:g_staff, agent:scanner]
   owners: [hana@example.com, id:7f3a]
-  readers: [group:g_hr]  # hides the runs from those without a part in them
+  readers: [group:g_hr]  # besides those with a part in a run
   agents: { check: [agent:checker], "*": [group:g_bots] }
 four_eyes:  # who may not approve
   second_ok: { requester: true, approvers_of: [first_ok] }
@@ -40,13 +40,14 @@ actions:  # calls that an agent proposes, a person approves, and a later step ex
     valid_for: 7d  # after that, the approvers are asked again
     require: { /reference: { equals: { path: inputs.invoice } } }
     amount: { at: /cents, currency: EUR, minor_units: true }  # rules and the web UI then use ordinary money
+    success: { /status: { equals: booked } }  # another answer is no payment
     limits: { month: { at_most: { EUR: 50000 }, per: month, zone: Europe/Berlin } }
     show: { /cents: { title: Betrag }, /due: { kind: time }, /payee: { name: { from: erp/find, id: id, text: name } } }
     headline: "Pay {/cents} to {/payee}"  # the sentence that approvers read first
     correctable: [/cents]  # the arguments that an approver may change
 tools:  # the only tools of a step; others get none that write
   check: { erp/find: { writes: false }, erp/note: { calls: 2 } }
-protected: full  # nobody alone weakens a rule, takes over an approval, or retries a call that is done
+protected: true  # nobody alone weakens a rule, takes over an approval, or retries a call that is done
 withdraw_at: [check, first_ok]  # the requester may cancel a run at these steps
 one_by_one: [second_ok]  # never approved as one of several
 titles: { process: Rechnung, steps: { first_ok: Freigabe }, roles: { approver: Finanzen }, fields: { amount: Betrag } }

@@ -206,8 +206,10 @@ fn payout(moves: &[Value]) -> Rehearsal {
     use quorate_model::bindings::{BindingsFile, Context, read};
     let file =
         "actions: { bank/pay: { approval_if: { /cents: { above: 10000 } }, require: { /cents: { at_most: 500000 } },
-  reads_if: { /dry: { equals: true } }, show: { /cents: { currency: EUR, minor_units: true } } } }
-tools: { prepare: { bank/log: { required: true } } }";
+  reads_if: { /dry: { equals: true } }, show: { /cents: { currency: EUR, minor_units: true } },
+  success: { /status: { equals: paid } } } }
+tools: { prepare: { bank/log: { required: true } } }
+access: { agents: { '*': [agent:payer] } }";
     let document = document(PAYOUT);
     let context = Context {
         process: &document.process,

@@ -1,6 +1,7 @@
 roles: { finance: g_finance }
 access:
   owners: [kim@example.com]
+  agents: { "*": [agent:agent-1, agent:agent-2] }
 withdraw_at: [review, manager_approval, prepare_payment, finance_approval]
 units: { amount: EUR, payable: EUR, price: EUR }
 actions:

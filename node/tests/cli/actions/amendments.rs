@@ -7,6 +7,7 @@ actions:
   bank/pay:
     headline: Pay {/amount} to {/to}
     amount: { at: /amount, currency: EUR, minor_units: true }
+    success: { text: { not_equals: declined } }
     require: { /amount: { at_most: { EUR: 500 } } }
     correctable: [/amount]
 ";

@@ -68,7 +68,7 @@ fn settings(folder: &Folder, url: &str, mail: &str, store: impl Fn(&str) -> Stri
         "organizations": { "acme": { "members": { "finance": ["fin@example.com", format!("slack+{url}{CHANNEL_PATH}")] } } },
         "notifications": { "webhook_url": format!("{url}/hook"), "secret_env": "FOR_ALL", "private_addresses": true },
         "evaluator": { "kind": "http", "url": format!("{url}/ask"), "api_key_env": "FOR_ALL", "private_addresses": true },
-        "backup": { "url": store("backup") }, "upload_store": store("uploads"), "retention": { "archive": store("archive") },
+        "backup": { "url": store("backup"), "key_env": "none" }, "upload_store": store("uploads"), "retention": { "archive": store("archive") },
     })
 }
 

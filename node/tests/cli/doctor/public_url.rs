@@ -21,7 +21,7 @@ async fn mistakes_of_the_proxy_are_named() {
     };
     let url = stand_ins::http(|_| Router::new().fallback(forward)).await;
     let settings = json!({
-        "data_dir": folder.0.join("data"), "listen": format!("127.0.0.1:{listen}"),
+        "data_dir": folder.0.join("data"), "backup": "none", "listen": format!("127.0.0.1:{listen}"),
         "admin_listen": format!("127.0.0.1:{admin}"), "public_url": url, "operator_group": "g_ops",
         "auth": issuer.settings, "upload_bytes_max": 300_000,
     });

@@ -17,6 +17,7 @@ actions:
     proposed_in: propose
     made_in: make
     amount: { at: /amount, currency: EUR }
+    success: { text: { not_equals: declined } }
 ";
 
 /// One run of the process `case`, which an agent has started.
@@ -40,7 +41,8 @@ impl Case {
     }
 
     fn bind(&self, rule: &str) {
-        let file = self.dev.folder.file("case/bindings.yaml", &format!("{RULE}{rule}"));
+        let file =
+            self.dev.folder.file("case/bindings.yaml", &quorate_testing::bindings::opened(&format!("{RULE}{rule}")));
         self.output(&format!("process apply --yes {}", file.parent().unwrap().display()));
     }
 

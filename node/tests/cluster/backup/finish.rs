@@ -7,6 +7,7 @@ use super::*;
 fn bindings(at_most: u32) -> Value {
     let rule = json!({
         "proposed_in": "assess", "approval": "ok", "made_in": "pay", "amount": { "at": "/amount", "currency": "EUR" },
+        "success": { "text": { "not_equals": "declined" } },
         "limits": { "daily": { "at_most": { "EUR": at_most }, "per": "1d" } },
     });
     json!({ "roles": { "lead": "g_ops" }, "actions": { "bank/pay": rule } })

@@ -54,7 +54,8 @@ impl Receiver {
 impl Cluster {
     pub(super) async fn apply(&self, index: usize, source: &str, bindings: &Value) {
         let name = source.lines().nth(1).unwrap().trim_start_matches("name: ");
-        let request = json!({ "source": source, "bindings": bindings.to_string() }).to_string();
+        let request = json!({ "source": source, "bindings": quorate_testing::bindings::opened(&bindings.to_string()) })
+            .to_string();
         self.admin(index, "POST", &format!("/processes/{name}/apply"), &request).await;
     }
 

@@ -37,3 +37,24 @@ async fn each_time_stays_restorable_and_a_node_without_the_old_key_stores_nothin
         cluster.assert_has_run(0, &run).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_plain_backup_stays_restorable_once_there_is_a_key() {
+    let mut cluster = Cluster::with_backup(1, 3600);
+    cluster.set(0, "backup.key_env", &json!("none"));
+    cluster.start_first(1).await;
+    let plain = cluster.start_run(0, "plain").await;
+    cluster.back_up_now(0);
+    cluster.stop(0);
+    cluster.set(0, "backup.key_env", &json!("BACKUP_KEY"));
+    cluster.set(0, "backup.other_keys_env", &json!(["none"]));
+    cluster.start_and_wait(0).await;
+    let encrypted = cluster.start_run(0, "encrypted").await;
+    cluster.back_up_now(0);
+    cluster.destroy();
+    cluster.command(&["restore"], 0).unwrap();
+    cluster.start_and_wait(0).await;
+    for run in [plain, encrypted] {
+        cluster.assert_has_run(0, &run).await;
+    }
+}

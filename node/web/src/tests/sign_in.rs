@@ -24,7 +24,11 @@ async fn signing_out_ends_both_sessions() {
     browser.sign_in(&nodes, "/").await;
     assert!(browser.get(&nodes.first, "/sign-in").await.text.contains("You are signed in as mira"));
     let id_token = browser.0["quorate-id"].clone();
+    let mut with_old_cookie = Browser(browser.0.clone());
     let page = browser.send(&nodes.second, Method::POST, "/sign-out", "").await;
+    for node in [&nodes.first, &nodes.second] {
+        assert!(with_old_cookie.get(node, "/runs").await.location().starts_with("/sign-in"));
+    }
     let refresh = page.headers[header::REFRESH].to_str().unwrap();
     let url = reqwest::Url::parse(refresh.strip_prefix("0; url=").unwrap()).unwrap();
     let query: BTreeMap<_, _> = url.query_pairs().into_owned().collect();

@@ -43,6 +43,8 @@ pub const AT_GATEWAY: &str = "-at-gateway";
 /// After such an id: the same agent, when it calls the cluster directly.
 pub const PAST_GATEWAY: &str = " directly";
 pub const PAYERS: &str = "payers";
+/// Starts the live runs, and has no other part in them.
+pub const REQUESTER: &str = "payment-requester";
 /// Decides the approvals and escalations of payments. Her client shows only the text of a work item.
 pub const TREASURER: &str = "treasurer";
 /// Decides them on their pages, in seeds with actions.
@@ -66,7 +68,7 @@ pub fn is_owner(id: &str) -> bool {
 }
 
 pub fn is_caller(id: &str) -> bool {
-    [TREASURER, CONTROLLER, ABSENT].contains(&id) || id.starts_with(PAYER)
+    [REQUESTER, TREASURER, CONTROLLER, ABSENT].contains(&id) || id.starts_with(PAYER)
 }
 
 pub fn start() -> [AbortOnDropHandle<()>; 3] {
@@ -111,7 +113,8 @@ async fn pause() {
 
 pub async fn start_run(arguments: Value) -> Option<&'static str> {
     // Only owners and operators start an older version.
-    let caller = if arguments["version"].is_null() { TREASURER } else { OPERATOR };
+    let requester = if arguments["mode"] == "test" { TREASURER } else { REQUESTER };
+    let caller = if arguments["version"].is_null() { requester } else { OPERATOR };
     Call::write(caller, "start_run", arguments).send().await?["run"]["id"].as_str()
 }
 

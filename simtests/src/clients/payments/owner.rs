@@ -85,7 +85,7 @@ fn bindings(rules: &Rules) -> Value {
     with_people(json!(rules))
 }
 
-/// Adds roles and access to a file of bindings, so that other clients get none of its work.
+/// Adds the roles, agents and owners to a file of bindings. Readers and four eyes keep their defaults, as in a first file.
 pub fn with_people(mut file: Value) -> Value {
     file["roles"] = json!({ ROLE: TREASURY });
     file["escalations"] = json!(TREASURY);

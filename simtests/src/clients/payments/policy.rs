@@ -32,7 +32,7 @@ const LIMITS: [Limit; 4] = {
 };
 
 pub fn generate(shape: &Shape) -> Rules {
-    let mut rules = Rules { second_person: dice().percent(30), ..Rules::default() };
+    let mut rules = Rules { second_person: dice().of(&[None, None, Some(false), Some(true)]), ..Rules::default() };
     for step in [dice().of(&shape.stages), "pay", "end"] {
         if dice().percent(30) {
             let approvals = shape.before(step, &APPROVALS);

@@ -129,7 +129,7 @@ pub async fn settle(by: &'static str, process: &str, run: &str, call: &Recorded,
         // Without a reply, it can take effect under any later rules.
         let needs_two = answer == CallAnswer::Again
             && is_accepted.is_some()
-            && rules::possible(process, asked, elapsed()).iter().all(|rules| rules.second_person);
+            && rules::possible(process, asked, elapsed()).iter().all(|rules| rules.needs_second_person());
         ledger::write_off(run, call, by, if needs_two { 2 } else { 1 });
     }
     is_accepted?.then_some(())

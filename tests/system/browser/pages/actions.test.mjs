@@ -34,10 +34,12 @@ steps:
 `;
 const BINDINGS = `roles: { lead: g_ops }
 units: { amount: EUR }
+access: { agents: { "*": [agent:agent-1] } }
 actions:
   bank/transfer:
     approval_if: { /amount: { above: 10000 } }
     show: { /amount: { title: Payment, currency: /currency, minor_units: true }, /payee: { title: Paid to } }
+    success: { text: { not_equals: declined } }
 `;
 
 /** @type {(tool: string, fields: object) => Promise<any>} */

@@ -22,6 +22,7 @@ actions:
   shop/refund:
     headline: "Refund {/amount} to {/account}"
     amount: { at: /amount, currency: EUR, minor_units: true }
+    success: { text: { not_equals: declined } }
     require: { /amount: { at_most: { EUR: 500 } } }
     correctable: [/amount]
     valid_for: 3h

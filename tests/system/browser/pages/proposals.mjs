@@ -40,7 +40,7 @@ steps:
   - { id: done, finish: done }
 ---
 `);
-    writeFileSync(join(folder, "bindings.yaml"), `roles: { lead: g_ops }\n${bindings}`);
+    writeFileSync(join(folder, "bindings.yaml"), `roles: { lead: g_ops }\naccess: { agents: { "*": [agent:agent-1] } }\n${bindings}`);
     execFileSync(this.binary, ["process", "apply", "--yes", folder, "--data", this.data], { stdio: "pipe", timeout: 60_000 });
   }
 

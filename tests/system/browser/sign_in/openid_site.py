@@ -89,7 +89,7 @@ def settings(data, listen, admin, signed, opaque):
         issuer(signed, "Acme Europe", jwks_url=f"{signed}/jwks", algorithms=["RS256"]),
         issuer(opaque, "Acme Asia", introspection=introspection),
     ]
-    return {"data_dir": data, "listen": listen, "admin_listen": admin, "public_url": f"http://{listen}",
+    return {"data_dir": data, "backup": "none", "listen": listen, "admin_listen": admin, "public_url": f"http://{listen}",
             "operator_group": "g_ops", "auth": {"leeway_s": 0, "issuers": issuers}}
 
 

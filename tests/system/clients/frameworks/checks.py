@@ -76,7 +76,8 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder, start_bed(Path(sys.argv[1]), Path(folder), 1) as bed:
         step.publish(bed)
         bed.apply("refund", thief.PROCESS, thief.BINDINGS)
-        plain, holding = bed.start_gateway(), bed.start_gateway(f"--hold={HOLDING_PROCESS}")
+        plain = bed.start_gateway("--process=refund")
+        holding = bed.start_gateway("--process=refund", f"--hold={HOLDING_PROCESS}")
         for client in clients:
             if client in FRAMEWORKS:
                 at_the_server(bed, client)

@@ -86,7 +86,7 @@ def last_release(people: People) -> None:
     save_files()
     replace("values.yaml", "s3://backup/quorate", f"s3://backup/{time.time_ns()}")
     old_path = f"{DAY}/last-release:{ENVIRONMENT['PATH']}"
-    shell(command("gateway init"), PATH=old_path)
+    shell(re.sub(r" --agents \S+", "", command("gateway init")), PATH=old_path)
     shell(command("push-images").replace("quorate:1", "quorate:0"), PATH=old_path)
     create_secrets()
     install = HELM.replace("~/quorate/", "~/last-release/tree/")
@@ -203,7 +203,8 @@ def audit(people: People) -> None:
 def broken_rule(people: People) -> None:
     """The operator lets refunds pass without a person. The judge must find that one refund, and nothing else."""
     bindings = WORK / "agent-calls/bindings.yaml"
-    rule = "{ amount: { at: /amount, currency: EUR }, approvals: { approve: { above: { EUR: 10000 } } } }"
+    rule = "{ amount: { at: /amount, currency: EUR }, approvals: { approve: { above: { EUR: 10000 } } },"
+    rule += " success: { /success: { equals: true } } }"
     bindings.write_text(re.sub(r'(shop/refund"?:).*', rf"\1 {rule}", bindings.read_text()))
     shell("quorate process apply agent-calls --yes")
     refund = new_refund()

@@ -107,25 +107,30 @@ async fn a_leader_whose_clock_is_set_wrong_hands_over() {
     cluster.stop().await;
 }
 
-/// An operator corrects the time of all machines, one after another.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nodes_follow_when_the_clocks_of_a_majority_are_set() {
+async fn nodes_follow_a_jump_of_all_clocks_only_once_an_operator_confirms_it() {
+    const YEAR_MS: i64 = 365 * 24 * HOUR_MS;
     let cluster = TestCluster::start([0; 3]).await;
-    write(&cluster.nodes[leader(&cluster.nodes).await], 0).await;
-    let follows = |node: usize| cluster.clocks[node].set_by_ms() == 0 && cluster.not_ready_reason(node).is_empty();
-    cluster.ahead_ms[0].store(HOUR_MS, Ordering::Relaxed);
+    let is_ready = |node: usize| cluster.not_ready_reason(node).is_empty();
+    wait_for("three ready nodes", || (0..3).all(is_ready).then_some(())).await;
+    let is_ahead =
+        |node: usize, ms: i64| (cluster.clocks[node].now().0 - Clock::system().now().0).abs_diff(ms) < SKEW_MS_MAX;
+    cluster.ahead_ms[0].store(YEAR_MS, Ordering::Relaxed);
     cluster.wait_for_clock_error(0).await;
-    cluster.ahead_ms[1].store(HOUR_MS, Ordering::Relaxed);
-    wait_for("a majority with the new time", || (0..2).all(follows).then_some(())).await;
+    cluster.ahead_ms[1].store(YEAR_MS, Ordering::Relaxed);
     let reason = cluster.wait_for_clock_error(2).await;
     assert!(reason.contains("behind the majority's"), "{reason}");
-    cluster.ahead_ms[2].store(HOUR_MS, Ordering::Relaxed);
-    wait_for("three nodes with the new time", || (0..3).all(follows).then_some(())).await;
-    for clock in &cluster.clocks {
-        let ahead = clock.now().0 - Clock::system().now().0;
-        assert!(ahead.abs_diff(HOUR_MS) < SKEW_MS_MAX, "{ahead}");
-    }
-    write(&cluster.nodes[leader(&cluster.nodes).await], 1).await;
+    cluster.ahead_ms[2].store(YEAR_MS, Ordering::Relaxed);
+    wait_for("three ready nodes", || (0..3).all(is_ready).then_some(())).await;
+    let leading = &cluster.nodes[leader(&cluster.nodes).await];
+    write(leading, 0).await;
+    assert!((0..3).all(|node| is_ahead(node, 0)));
+
+    let (org, by, now) = ("demo".to_owned(), "ops".to_owned(), cluster.clocks[0].system_now());
+    let confirm =
+        quorate_proto::Command::Catalog(quorate_proto::catalog::CatalogCommand::ResumeDeletion { org, by, now });
+    quorate_raft::groups::Groups::propose(&*leading.groups, CATALOG, confirm).await.unwrap().unwrap();
+    wait_for("three nodes with the new time", || (0..3).all(|node| is_ahead(node, YEAR_MS)).then_some(())).await;
     cluster.stop().await;
 }
 

@@ -86,7 +86,8 @@ async fn nobody_weakens_a_protected_process_alone() {
 
 #[tokio::test]
 async fn the_first_entry_of_a_section_can_need_a_second_person() {
-    let file = FILE.replace("events:", "#");
+    let closed = FILE.replace("access: {", "access: { readers: [], agents: { '*': [agent:payer] },");
+    let file = closed.replace("events:", "#");
     let server = bound(&file).await;
     for entry in [
         "events: { paid: [kim@example.com] }",
@@ -96,22 +97,25 @@ async fn the_first_entry_of_a_section_can_need_a_second_person() {
     ] {
         assert_eq!(server.error("PUT", BINDINGS, format!("{file}{entry}")).await.1, ["second_owner_needed"], "{entry}");
     }
-    server.ok("PUT", BINDINGS, format!("{FILE}tools: {{ pay: {{ bank/pay: {{ calls: 1 }} }} }}")).await;
+    server.ok("PUT", BINDINGS, format!("{closed}tools: {{ pay: {{ bank/pay: {{ calls: 1 }} }} }}")).await;
 }
 
 #[tokio::test]
-async fn the_owner_is_told_of_an_older_version_that_avoids_four_eyes() {
+async fn an_older_version_that_avoids_four_eyes_does_not_start() {
     let server = bound("roles: { lead: g_1 }").await;
-    let file = "four_eyes: { sign: { requester: true } }";
+    let key = create(&server, &json!({})).await;
+    let starts = async |version: u32| {
+        let start = json!({ "process": "p", "version": version, "inputs": { "amount": 1 }, "requestId": uuid::Uuid::new_v4().to_string() });
+        tool(&server, &key, "start_run", start).await["ok"] == true
+    };
+    assert!(starts(1).await);
     let source = SOURCE.replace("  - { id: pay,", "  - { id: sign, approve: Sure?, person: lead }\n  - { id: pay,");
-    let applied = server.ok("POST", APPLY, body(&source, file)).await;
-    assert!(applied["warnings"].to_string().contains("quorate process retire p --version 1"), "{applied}");
+    server.ok("POST", APPLY, body(&source, "four_eyes: { sign: { requester: true } }")).await;
+    assert!(!starts(1).await && starts(2).await);
     // Version 2 has the approval, but also a route around it.
     server.import(&source.replace("[ok, pay]", "ok")).await;
-    let published = server.ok("POST", "/processes/p/publish", "").await;
-    assert!(published["warnings"].to_string().contains("still start version 2"), "{published}");
-    let gated = server.ok("PUT", BINDINGS, format!("{file}\ngates: {{ pay: [{{ needs: sign }}] }}")).await;
-    assert!(!gated.to_string().contains("still start"), "{gated}");
+    server.ok("POST", "/processes/p/publish", "").await;
+    assert!(!starts(2).await && starts(3).await);
 }
 
 #[tokio::test]

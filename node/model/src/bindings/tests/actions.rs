@@ -29,7 +29,9 @@ const LIMITS: &str = "announce: false, show: { /amount: { currency: /in, minor_u
     each: { at_most: 3, per: 90m, for_each: [inputs.payment, /to], when_full: wait }, invoice: { once_for: /invoice } }";
 
 pub(super) fn rule(fields: &str) -> String {
-    format!("actions: {{ shop/refund: {{ {fields} }} }}")
+    let needs_success = fields.contains("currency") && !fields.contains("success");
+    let success = if needs_success { "success: { /id: { exists: true } }, " } else { "" };
+    format!("actions: {{ shop/refund: {{ {success}{fields} }} }}")
 }
 
 /// For a new version, which replaces `part` of [`REFUND`].
@@ -251,7 +253,8 @@ fn only_stored_bound_arguments_are_accepted() {
 
     // Without a server, nobody knows whether the rule is stored. A backtest must still read it.
     let process = Document::read(REFUND.as_bytes()).unwrap().process;
-    let (_, warnings) = read(tool(bound).as_bytes(), &Context::offline(&process, &BindingsFile::default())).unwrap();
+    let (_, warnings) =
+        read(opened(&tool(bound)).as_bytes(), &Context::offline(&process, &BindingsFile::default())).unwrap();
     assert!(warnings.iter().any(|warning| warning.message.ends_with(action)), "{warnings:?}");
 }
 

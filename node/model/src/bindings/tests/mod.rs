@@ -2,6 +2,7 @@
 
 mod actions;
 mod conditions;
+mod defaults;
 mod money;
 mod money_order;
 mod order;
@@ -12,6 +13,7 @@ mod writing_tools;
 
 use agentprocess::Document;
 use proptest::prelude::*;
+use quorate_testing::bindings::opened;
 
 use super::*;
 
@@ -32,8 +34,13 @@ steps:
 ---
 ";
 
-/// Reads a file for `source`. Version 1 is [`SOURCE`], with the bindings `present`.
+/// Like [`read_as_written`], for a process that is open to everybody.
 fn read_for(source: &str, present: &BindingsFile, file: &[u8]) -> Result<(BindingsFile, String), String> {
+    read_as_written(source, present, opened(str::from_utf8(file).unwrap()).as_bytes())
+}
+
+/// Reads a file for `source`. Version 1 is [`SOURCE`], with the bindings `present`.
+fn read_as_written(source: &str, present: &BindingsFile, file: &[u8]) -> Result<(BindingsFile, String), String> {
     let process = |source: &str| Document::read(source.as_bytes()).unwrap().process;
     let known = |name: &str| if name == "unknown" { Err("not in the settings".to_owned()) } else { Ok(()) };
     let context = Context {
@@ -55,14 +62,14 @@ fn with_tools_of(source: &str, file: &str) -> BindingsFile {
     let mut stored = BindingsFile::default();
     if file.contains("tools") {
         let process = Document::read(source.as_bytes()).unwrap().process;
-        let offline = read(file.as_bytes(), &Context::offline(&process, &stored));
+        let offline = read(opened(file).as_bytes(), &Context::offline(&process, &stored));
         stored.bindings.rules.controls.tools = offline.map_or_default(|(file, _)| file.bindings.rules.controls.tools);
     }
     stored
 }
 
 fn parse(file: impl AsRef<[u8]>) -> Result<BindingsFile, String> {
-    read_for(SOURCE, &BindingsFile::default(), file.as_ref()).map(|(file, _)| file)
+    read_as_written(SOURCE, &BindingsFile::default(), file.as_ref()).map(|(file, _)| file)
 }
 
 /// Reads a file for the only version of [`play::PAYMENT`], which has the file's section `tools` already.
@@ -75,8 +82,8 @@ fn payment(file: &str) -> Result<(BindingsFile, String), String> {
 /// A part of the example, what replaces it, the issue, and whether the JSON Schema finds it, too.
 #[rustfmt::skip]
 const MISTAKES: [(&str, &str, &str, bool); 69] = [
-    ("protected: full", "protected: all", "protected: must be full, true or false", true),
-    ("protected: full", "protected: full\nsecond_person: false", "second_person: protected: full includes this rule", false),
+    ("protected: true", "protected: all", "protected: must be true or false", true),
+    ("protected: true", "protected: true\nsecond_person: false", "second_person: a protected process always has this rule", false),
     ("four_eyes:", "four-eyes:", "four-eyes: there is no field four-eyes; did you mean four_eyes?", true),
     ("{ approver:", "{ aprover:", "line 1: roles.aprover: the process has no role", false),
     ("g_ops", "unknown", "line 2: escalations: not in the settings", false),
@@ -119,7 +126,7 @@ const MISTAKES: [(&str, &str, &str, bool); 69] = [
     ("group:g_hr", "group: g_hr", "access.readers[0]: must be an e-mail address", true),
     ("id:7f3a", "agent:ci", "access.owners[1]: an agent cannot", true),
     ("agent:checker", "a@b", "access.agents.check[0]: a person cannot", true),
-    ("\"*\": [group:g_bots]", "", "access.agents.pay: with readers", false),
+    ("\"*\": [group:g_bots]", "", "access.agents.pay: each agent step needs its agents", false),
     ("made_in: pay", "made_in: [pay]", "actions.bank/transfer.made_in: must be one text", true),
     ("/reference", "reference", "line 41: actions.bank/transfer.require.reference: must be a JSON pointer", true),
     ("path: inputs.invoice", "path: invoice", "equals.path: must be inputs.FIELD or", true),
@@ -224,17 +231,6 @@ fn a_renamed_step_does_not_lose_its_rule_silently() {
         let (_, warnings) = renamed(step, &EXAMPLE.replace(step, "new")).unwrap();
         assert!(warnings.contains(&format!("runs of version 1 lose the rule about {step}")), "{warnings}");
     }
-}
-
-#[test]
-fn a_weaker_four_eyes_rule_is_a_warning() {
-    let present = parse(EXAMPLE).unwrap();
-    let warns =
-        |file: &str| read_for(SOURCE, &present, file.as_bytes()).unwrap().1.contains("people who were excluded");
-    assert!(!warns(EXAMPLE));
-    assert!(warns("key: invoice"));
-    assert!(warns(&EXAMPLE.replace("requester: true", "requester: false")));
-    assert!(warns(&EXAMPLE.replace("[first_ok]", "[]")));
 }
 
 #[test]

@@ -14,7 +14,8 @@ use super::play::Move::{Approve, Claim, Make, Propose, Start, Submit};
 use super::play::{Game, PAYMENT, object};
 use super::*;
 
-const TEMPLATE: &str = "actions: { bank/pay: { amount: { at: /amount, AMOUNT }, approvals: { FIRST second: { SECOND } }, \
+const TEMPLATE: &str = "actions: { bank/pay: { success: { /id: { exists: true } }, \
+    amount: { at: /amount, AMOUNT }, approvals: { FIRST second: { SECOND } }, \
     SAME CASE REQUIRE limits: { a: { at_most: BOUND, per: PERIOD, OPTION } } } }";
 #[rustfmt::skip]
 const PARTS: [(&str, &[&str]); 9] = [
@@ -170,7 +171,8 @@ fn a_policy_that_allows_a_further_payment_is_weaker_and_a_restore_allows_none() 
 
 #[test]
 fn a_stricter_policy_needs_no_second_person() {
-    let loose = "actions: { bank/pay: { amount: { at: /a, currency: /in }, approvals: { second: { above: { EUR: 60, JPY: 9 } } }, \
+    let loose = "actions: { bank/pay: { success: { /id: { exists: true } }, \
+        amount: { at: /a, currency: /in }, approvals: { second: { above: { EUR: 60, JPY: 9 } } }, \
         limits: { a: { at_most: { EUR: 70 }, per: day, zone: UTC } } } }";
     for (part, stricter) in [
         ("60", "59"),

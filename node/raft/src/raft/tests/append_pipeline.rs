@@ -54,7 +54,11 @@ fn client(responses: Vec<Result<Response, PeerCallError>>) -> (PeerClient, Arc<P
     let prepared = Arc::new(PreparedResponses { calls: Mutex::new(0), responses: Mutex::new(responses.into()) });
     let transport = Arc::clone(&prepared) as _;
     let (group, shared, metrics) = (GroupId::Catalog, Arc::default(), Arc::default());
-    (PeerClient { transport, node: 1, group, target: 2, shared, metrics, last_heartbeat: None }, prepared)
+    let (engine, has_marks) = (Arc::new(quorate_env::engine::memory::Memory::new()), true.into());
+    (
+        PeerClient { engine, transport, node: 1, group, target: 2, shared, metrics, last_heartbeat: None, has_marks },
+        prepared,
+    )
 }
 
 /// Sends one append for each response. Returns the results, and the number of calls.

@@ -99,3 +99,45 @@ async fn the_only_node_with_acknowledged_writes_stops_and_keeps_them() {
         shut_down(&others).await;
     }
 }
+
+/// The log ids of both histories agree, so Raft alone sees no conflict.
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_wins_the_same_term_twice_is_noticed_when_the_intact_node_connects() {
+    let (network, engines) = (TestNetwork::default(), three_engines());
+    let nodes = start_nodes(&network, &engines).await;
+    let reset = wait_for_leader(&nodes).await;
+    let (away, intact) = ((reset + 1) % 3, (reset + 2) % 3);
+    write(&nodes[reset], 0).await.unwrap();
+    stop_node(&network, &nodes[away]).await;
+    stop_node(&network, &nodes[intact]).await;
+    // With the longest log, this node wins each election.
+    write(&nodes[reset], 1).await.unwrap_err();
+    stop_node(&network, &nodes[reset]).await;
+
+    let mut terms = Vec::new();
+    for (follower, indexes) in [(intact, 10..20), (away, 20..25)] {
+        let pair = [
+            start_node(&network, nodes[reset].node(), Arc::new(engines[reset].crashed())).await,
+            start_node(&network, nodes[follower].node(), Arc::clone(&engines[follower]) as _).await,
+        ];
+        assert_eq!(wait_for_leader(&pair).await, 0);
+        for index in indexes {
+            write(&pair[0], index).await.unwrap();
+        }
+        terms.push(pair[0].stats()[1].term);
+        if follower == intact {
+            for node in &pair {
+                stop_node(&network, node).await;
+            }
+            continue;
+        }
+        assert_eq!(terms[0], terms[1]);
+        let returned = start_node(&network, nodes[intact].node(), Arc::clone(&engines[intact]) as _).await;
+        let reports = || returned.ready().is_err_and(|why| why.contains("This node has these writes: keep its data"));
+        wait_until("the node does not report the lost writes", reports).await;
+        let state = super::super::stored_state(&*engines[intact], SHARD).unwrap();
+        assert!((10..19).all(|index| file_chunk(&state, file(), index).unwrap().is_some()));
+        stop_node(&network, &returned).await;
+        shut_down(&pair).await;
+    }
+}

@@ -63,7 +63,9 @@ fn to_make(claim: &Value) -> Vec<u64> {
 
 pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
     let more = "require: { /amount: { at_most: 500 } }, reads_if: { /dry: { equals: true } }, receipt: true";
-    let bindings = rule(&format!("{ABOVE_100}, {more}, show: {{ /amount: {{ title: Refund, currency: EUR }} }}"));
+    let bindings = rule(&format!(
+        "{ABOVE_100}, {more}, show: {{ /amount: {{ title: Refund, currency: EUR }} }}, success: {{ text: {{ not_equals: declined }} }}"
+    ));
     let mut refund = Refund::start(server, PROCESS, &bindings, r#""inputs":{"order":"B"},"requestId":"actions""#);
     refund.agent.grant(Grant::Actions);
     let claim = refund.claim("assess");
@@ -378,4 +380,18 @@ fn a_cancelled_run_makes_no_more_and_its_actions_are_erased_with_it() {
     server.advance(3 * 24 * 60);
     clean(&server, &on_node(&server, 1, keep_for(1)));
     assert_eq!(count(), 0);
+}
+
+#[test]
+fn a_stored_payment_without_a_rule_of_success_goes_to_a_person() {
+    let server = TestServer::new();
+    let refund = start(&server, "amount: { at: /amount, currency: EUR }, success: { /status: { equals: paid } }");
+    let mut bindings = wait(server.api.bindings("demo", "refund")).unwrap();
+    for rule in bindings.rules.controls.tools.steps.values_mut().flat_map(|step| step.values_mut()) {
+        rule.effect.success.0.clear();
+    }
+    refund.store(bindings);
+    let claim = approved(&refund, &[amount(48)]);
+    refund.make(&claim, 1, "done", r#"{"status":"declined"}"#);
+    assert_eq!(refund.states(), ["unknown"]);
 }

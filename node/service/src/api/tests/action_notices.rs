@@ -8,7 +8,7 @@ use super::server::TestServer;
 use super::tool_calls::{Refund, tools};
 use crate::jobs::notices::tests::letter_to;
 
-const SHOW: &str = "show: { /amount: { title: Refund, currency: EUR } }";
+const SHOW: &str = "show: { /amount: { title: Refund, currency: EUR } }, success: { text: { not_equals: declined } }";
 const LIST: &str = "finance-list@example.com";
 
 #[test]

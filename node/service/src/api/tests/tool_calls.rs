@@ -51,6 +51,7 @@ pub(super) fn read_bindings(file: &str) -> Result<BindingsFile, String> {
 /// The process has the file's rules for tools already, since a server accepts no new bound arguments.
 pub(super) fn read_bindings_of(process: &str, file: &str) -> Result<BindingsFile, String> {
     let process = &Document::read(process.as_bytes()).unwrap().process;
+    let file = quorate_testing::bindings::opened(file);
     let mut present = BindingsFile::default();
     let offline = bindings::read(file.as_bytes(), &Context::offline(process, &present));
     present.bindings.rules.controls.tools = offline.map_or_default(|(file, _)| file.bindings.rules.controls.tools);
@@ -99,7 +100,10 @@ impl<'a, G: TestGroups> Refund<'a, G> {
     }
 
     pub(super) fn bind(&self, file: &str) {
-        let bindings = read_bindings_of(self.process, file).unwrap().bindings;
+        self.store(read_bindings_of(self.process, file).unwrap().bindings);
+    }
+
+    pub(super) fn store(&self, bindings: quorate_proto::bindings::Bindings) {
         let set =
             SetBindings { org: "demo".to_owned(), process: "refund".to_owned(), bindings, ..SetBindings::default() };
         self.server.catalog(CatalogCommand::SetBindings(Box::new(set)));

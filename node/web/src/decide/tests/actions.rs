@@ -22,9 +22,11 @@ steps:
   - { id: done, finish: paid }
 ---
 ";
-const ACTIONS: &str = "actions: { bank/pay: { proposed_in: assess, approval: ok, made_in: pay, show: {
+const ACTIONS: &str = "actions: { bank/pay: { proposed_in: assess, approval: ok, made_in: pay,
+  success: { text: { not_equals: declined } }, show: {
   /amount: { title: Payment, currency: EUR, minor_units: true }, /lines/*/amount: { currency: /lines/*/currency } } } }";
 pub(super) const ONE_AMOUNT: &str = "actions: { bank/pay: { proposed_in: assess, approval: ok, made_in: pay,
+  success: { text: { not_equals: declined } },
   approval_if: { /amount: { above: 10000 } }, show: { /amount: { title: Payment, currency: EUR, minor_units: true } } } }";
 const BOUND: &str =
     "{ bank/pay: { approval: ok, arguments: { amount: steps.assess.output.payable, to: steps.assess.output.iban } } }";
@@ -46,7 +48,7 @@ impl Payouts {
         let site = Site::new(None);
         site.server.publish(PROCESS);
         let process = Document::read(PROCESS.as_bytes()).unwrap().process;
-        let text = format!("{UNITS}\n{bindings}");
+        let text = quorate_testing::bindings::opened(&format!("{UNITS}\n{bindings}"));
         let (file, _) = read(text.as_bytes(), &Context::offline(&process, &BindingsFile::default())).unwrap();
         let set = SetBindings {
             org: "demo".to_owned(),

@@ -10,6 +10,7 @@ const RULE: &str = r#"actions:
     proposed_in: assess
     made_in: pay
     amount: { at: /amount, currency: EUR, minor_units: true }
+    success: { text: { not_equals: declined } }
     approvals: { ok: {} }
     require: { /amount: { at_most: { EUR: 500 } } }
     headline: "Pay {/amount}"

@@ -9,6 +9,7 @@ actions:
   bank/pay:
     made_in: pay
     amount: { at: /amount, currency: /currency, minor_units: true }
+    success: { text: { not_equals: declined } }
     approvals: { ok: { above: { EUR: 100 } } }
     limits:
       invoice: { once_for: /invoice }
@@ -43,7 +44,9 @@ fn the_approver_of_a_duplicate_is_told_of_the_first_payment_and_is_not_asked_aga
 
 #[test]
 fn no_page_shows_a_currency_that_the_call_contradicts() {
-    let payouts = Payouts::new("actions: { bank/pay: { made_in: pay, show: { /amount: { currency: EUR } } } }");
+    let payouts = Payouts::new(
+        "actions: { bank/pay: { made_in: pay, success: { text: { not_equals: declined } }, show: { /amount: { currency: EUR } } } }",
+    );
     let run = payouts.waiting("A", &[r#"{"amount":4800,"currency":"KWD"}"#], "{}");
     assert_has(&payouts.item(&run), &["is in another currency than EUR"]);
     for path in ["/", TABLE, &payouts.0.item(&run), &format!("/runs/{run}")] {

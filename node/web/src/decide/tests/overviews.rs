@@ -9,6 +9,7 @@ actions:
   bank/pay:
     made_in: pay
     amount: { at: /amount, currency: EUR, minor_units: true }
+    success: { text: { not_equals: declined } }
     approvals: { ok: { above: { EUR: 10 } } }
     require: { /amount: { at_most: { EUR: 500 } } }
     calls: 2
@@ -63,6 +64,7 @@ fn only_those_who_read_the_rules_learn_of_missing_safeguards() {
         "payout",
         "units: { amount: EUR, payable: EUR }
 actions: { bank/pay: { proposed_in: assess, made_in: pay, amount: { at: /amount, currency: EUR }, correctable: [/amount],
+  success: { text: { not_equals: declined } },
   approvals: { ok: { above: { EUR: 10 } } }, require: { /amount: { at_most: { path: steps.review.output.payable } } } } }",
     );
     let missing = [

@@ -170,7 +170,8 @@ fn a_draft_is_handed_to_the_owner_without_replacing_hers() {
 fn payout(more: &str) -> Site {
     let site = Site::new(None);
     site.server.publish(&payout_source());
-    let rule = "approval_if: { /cents: { above: 10000 } }, show: { /cents: { title: Payout, currency: EUR, minor_units: true } }";
+    let rule = "success: { text: { not_equals: declined } }, \
+        approval_if: { /cents: { above: 10000 } }, show: { /cents: { title: Payout, currency: EUR, minor_units: true } }";
     site.bind("spesen", &format!("{OWNED}{more}actions: {{ bank/pay: {{ {rule} }} }}"));
     site
 }
@@ -215,7 +216,8 @@ fn an_owner_changes_the_threshold_of_an_action_in_its_currency() {
 fn an_owner_changes_tiers_and_limits_as_ordinary_money() {
     let site = Site::new(None);
     site.server.publish(&payout_source());
-    let rule = "amount: { at: /cents, currency: /in, minor_units: true }, approvals: { freigabe: { above: { EUR: 100 } } }, \
+    let rule = "success: { text: { not_equals: declined } }, \
+        amount: { at: /cents, currency: /in, minor_units: true }, approvals: { freigabe: { above: { EUR: 100 } } }, \
         limits: { month: { at_most: { EUR: 900 }, per: month, zone: Europe/Berlin } }";
     site.bind("spesen", &format!("{OWNED}actions: {{ bank/pay: {{ {rule} }} }}"));
     for (key, typed) in [("zahlung approvals.freigabe above bank/pay /cents EUR", "250"), ("limits month EUR", "800")] {
@@ -232,7 +234,7 @@ fn an_owner_changes_tiers_and_limits_as_ordinary_money() {
 fn limits_are_in_the_language_of_the_browser() {
     let site = Site::new(None);
     site.server.publish(&payout_source());
-    let rule = "show: { /sum: { currency: EUR } }, approval_if: { /sum: { above: 100 } }, \
+    let rule = "success: { text: { not_equals: declined } }, show: { /sum: { currency: EUR } }, approval_if: { /sum: { above: 100 } }, \
         limits: { daily: { sum: /sum, at_most: 2000, per: 1d } }";
     site.bind("spesen", &format!("{OWNED}actions: {{ bank/pay: {{ {rule} }} }}"));
     assert_has(&site.page_in(&caller("kim"), "de", "/processes/spesen"), &["of 2.000,00"]);

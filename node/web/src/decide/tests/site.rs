@@ -110,8 +110,9 @@ impl Site {
         let path = format!("/processes/{process}/bindings");
         let page = self.page(&caller("olga"), &path);
         let [request, revision] = ["request", "revision"].map(|name| Self::control(&page, name));
+        let text = quorate_testing::bindings::opened(text);
         let answer =
-            self.post(&caller("olga"), &path, &[("request", &request), ("revision", &revision), ("text", text)]);
+            self.post(&caller("olga"), &path, &[("request", &request), ("revision", &revision), ("text", &text)]);
         assert!(answer.html().contains("The bindings are saved"), "{}", answer.html());
     }
 

@@ -27,7 +27,8 @@ fn named(name: &str) -> String {
 }
 
 async fn apply(browser: &Browser, name: &str, bindings: &str) {
-    let body = json!({ "source": named(name), "bindings": format!("roles: {{ lead: g_1 }}\n{bindings}") });
+    let bindings = quorate_testing::bindings::opened(&format!("roles: {{ lead: g_1 }}\n{bindings}"));
+    let body = json!({ "source": named(name), "bindings": bindings });
     browser.server.ok("POST", &format!("/processes/{name}/apply"), body.to_string()).await;
 }
 

@@ -41,7 +41,7 @@ pub(super) async fn run(options: &Options, next: &Path, data: &Path) -> Result<u
         for node in 0..NODES {
             cluster.process(node).terminate().await?;
             let leaders = transfers::leaders_without(&cluster, node).await?;
-            cluster.process(node).replace_binary(binary);
+            cluster.nodes[node].replace_binary(binary)?;
             let outage = load.restart(&mut cluster, Loss::Stopped(node), since).await?;
             since = Instant::now();
             let failed_transfers = transfers::check_return(&cluster, node, &leaders).await?;

@@ -57,7 +57,12 @@ fn install(test: &Test, shop: &ToolServer) -> Result<(), Error> {
     let path = |name: &str| test.cli.data.join(name).to_string_lossy().into_owned();
     shop.write_config(path("mcp.json").as_ref())?;
     let mut init = test.operator_command();
-    let init = init.args(["gateway", "init", "--mcp-config", "mcp.json"]).current_dir(&test.cli.data).output()?;
+    let names = Kind::ALL.into_iter().flat_map(|kind| (0..AGENTS_OF_EACH_KIND).map(move |it| format!("{kind:?}-{it}")));
+    let agents = names.collect::<Vec<_>>().join(",");
+    let init = init
+        .args(["gateway", "init", "--mcp-config", "mcp.json", "--agents", &agents])
+        .current_dir(&test.cli.data)
+        .output()?;
     if !init.status.success() {
         return Err(format!("quorate gateway init: {}", String::from_utf8_lossy(&init.stderr)).into());
     }
@@ -70,7 +75,8 @@ fn install(test: &Test, shop: &ToolServer) -> Result<(), Error> {
     let file = |name| format!("--from-file={}", path(name));
     test.release.kubectl(&["create", "secret", "generic", "gateway-key", &file("token")])?;
     test.release.kubectl(&["create", "configmap", "tools", &file("mcp.json"), &file("mcp.lock.json")])?;
-    let values = ["enabled=true", "configMap=tools", "tokenSecret=gateway-key", "hold=agent-calls"];
+    let process = format!("args={{--process={PROCESS_NAME}}}");
+    let values = ["enabled=true", "configMap=tools", "tokenSecret=gateway-key", "hold=agent-calls", &process];
     let values = values.map(|value| format!("mcpGateway.{value}")).join(",");
     test.release.apply(&[&test.image(), &format!("replicaCount={}", test.nodes), &values])?;
     // Each machine learns a little later that the Service has pods.

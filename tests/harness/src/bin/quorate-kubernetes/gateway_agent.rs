@@ -19,7 +19,8 @@ steps:
   - { id: paid, finish: paid }
 ---
 ";
-pub(crate) const BINDINGS: &str = "tools: { pay: { shop/pay: {} } }\n";
+pub(crate) const BINDINGS: &str =
+    "tools: { pay: { shop/pay: {} } }\naccess: { agents: { '*': [through:key:gateway] } }\n";
 /// Each call takes this long, so that some run when their gateway is told to stop.
 const TOOL_DELAY_MS: u64 = 400;
 /// A step that a gateway takes in the moment of its stop waits for the end of its first lease, which takes 30 seconds.

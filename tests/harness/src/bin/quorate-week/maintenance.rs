@@ -13,12 +13,12 @@ const DEAD_NODE_REMOVE_AFTER_S: u32 = 5;
 /// A rolling restart, with the binary of the next release if there is one.
 pub(crate) async fn upgrade(week: &mut Week) -> Result<(), Error> {
     for node in week.cluster.started_nodes() {
-        let process = week.cluster.process(node);
-        process.terminate().await?;
+        let node = &mut week.cluster.nodes[node];
+        node.process.terminate().await?;
         if let Some(next) = &week.next {
-            process.replace_binary(next);
+            node.replace_binary(next)?;
         }
-        process.start()?;
+        node.process.start()?;
         week.cluster.wait_until_ready().await?;
     }
     Ok(())

@@ -32,9 +32,9 @@ fn each_currency_has_its_own_threshold_and_all_else_needs_every_approval() {
 
 #[test]
 fn a_call_that_contradicts_a_fixed_currency_cannot_be_judged() {
-    let older = "approval: ok, approval_if: { /amount: { above: 100 } }, show: { /amount: { currency: EUR } }, \
+    let older = "approval: ok, approval_if: { /amount: { above: 100 } }, success: { text: { not_equals: declined } }, show: { /amount: { currency: EUR } }, \
                  limits: { day: { sum: /amount, at_most: 1000, per: 1d } }";
-    let declared = "amount: { at: /amount, currency: EUR }, approvals: { ok: { above: { EUR: 100 } } }, \
+    let declared = "success: { text: { not_equals: declined } }, amount: { at: /amount, currency: EUR }, approvals: { ok: { above: { EUR: 100 } } }, \
                     limits: { day: { at_most: { EUR: 1000 }, per: 1d } }";
     for rule in [older, declared] {
         let server = TestServer::new();
@@ -64,7 +64,7 @@ fn the_decimals_of_a_tool_can_differ_from_the_standard() {
 
 #[test]
 fn a_refusal_says_money() {
-    let older = "approval: ok, require: { /amount: { at_most: 50000 } }, show: { /amount: { currency: EUR, minor_units: true } }";
+    let older = "approval: ok, require: { /amount: { at_most: 50000 } }, success: { text: { not_equals: declined } }, show: { /amount: { currency: EUR, minor_units: true } }";
     for rule in [older.to_owned(), format!("{CENTS}, {TIERS}, require: {{ /amount: {{ at_most: {{ EUR: 500 }} }} }}")] {
         let server = TestServer::new();
         let run = Company::new(&server, &rule).start();
@@ -76,8 +76,7 @@ fn a_refusal_says_money() {
 #[test]
 fn a_text_with_two_readings_cannot_be_judged() {
     let older = "approval: ok, approval_if: { /amount: { above: 100, from_text: true } }";
-    let declared =
-        "amount: { at: /amount, currency: /currency, from_text: true }, approvals: { ok: { above: { EUR: 100 } } }";
+    let declared = "success: { text: { not_equals: declined } }, amount: { at: /amount, currency: /currency, from_text: true }, approvals: { ok: { above: { EUR: 100 } } }";
     for rule in [older, declared] {
         let server = TestServer::new();
         let mut company = Company::new(&server, rule);

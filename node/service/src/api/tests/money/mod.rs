@@ -35,7 +35,8 @@ steps:
   - { id: done, finish: paid }
 ---
 ";
-const CENTS: &str = "amount: { at: /amount, currency: /currency, minor_units: true }";
+const CENTS: &str =
+    "amount: { at: /amount, currency: /currency, minor_units: true }, success: { text: { not_equals: declined } }";
 const TIERS: &str =
     "approvals: { ok: { above: { EUR: 100, JPY: 15000 } }, director: { above: { EUR: 10000, JPY: 1500000 } } }";
 const BEGINS: &str = "begins";

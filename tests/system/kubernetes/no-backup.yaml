@@ -1,0 +1,2 @@
+# The one value without a default.
+settings: { backup: none }
