@@ -50,7 +50,7 @@ fn smart_quotes_in_settings_are_a_warning() {
 #[test]
 fn no_break_spaces_in_settings_are_one_error() {
     let added = |line: &str| (format!("{VALID}{line}\n"), VALID.lines().count() + 1);
-    let indented = (VALID.replace("  ", "\u{a0}\u{a0}"), 6);
+    let indented = (VALID.replace("  ", "\u{a0}\u{a0}"), 7);
     for (text, line) in
         [indented, added("lease_s:\u{a0}5"), added("lease_s\u{a0}: 5"), added("log: {\u{a0}format: json }")]
     {

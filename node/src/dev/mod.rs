@@ -82,7 +82,7 @@ pub(crate) struct Dev {
     /// Make the clock of one node wrong by some milliseconds
     #[arg(long, value_name = "NODE=MS", hide = true, value_parser = parse_clock_skew, conflicts_with = "test_clock")]
     test_clock_skew: Option<(u16, i64)>,
-    /// Keep the feature level of older data for a day, as `quorate serve` does
+    /// Keep the feature level of older data, as `quorate serve` does for a day
     #[arg(long, hide = true)]
     test_keep_level: bool,
     /// Count no runs for the analytics in the background, to measure what that costs
@@ -332,7 +332,7 @@ impl Dev {
             backup: None,
             health_limits: HealthLimits::default(),
             fair_sharing: FairSharing::default(),
-            upgrade_after: Span(if self.test_keep_level { crate::config::UPGRADE_AFTER_S * 1000 } else { 0 }),
+            upgrade_after: Span(if self.test_keep_level { u64::MAX } else { 0 }),
             diagnostics: Diagnostics::default(),
             dev_people: devfile::people(issuer, self.sample || self.data.join(SAMPLE_MARK).exists())?,
             trace_metrics: None,

@@ -1,5 +1,8 @@
 //! Bindings for the tests that are not about who may read, work or answer.
 
+/// Lets the requester give the approval `ok`.
+pub const TRUSTED_REQUESTER: &str = "four_eyes: { ok: { requester: false } }\n";
+
 /// Opens a process with calls to all readers and agents, and to a single person. What the file says itself stays.
 pub fn opened(file: &str) -> String {
     if !["actions", "tools", "receipts"].iter().any(|section| file.contains(section)) {

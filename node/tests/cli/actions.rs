@@ -6,7 +6,7 @@ use std::cell::Cell;
 
 use super::four_eyes::Dev;
 use super::pages::Browser;
-use quorate_testing::bindings::opened;
+use quorate_testing::bindings::{TRUSTED_REQUESTER, opened};
 
 use super::*;
 
@@ -208,7 +208,7 @@ async fn the_story_tells_what_became_of_each_action_in_few_lines() {
         ("Final proposal", "actions 1 to 29"),
         ("Shown for approval", "actions 1 to 29"),
         ("Decided about", "actions 1 to 29"),
-        ("Call", "10. bank/pay with amount 110 (action 10) → answered"),
+        ("Call", "10. bank/pay with amount 110 (action 10) → done"),
         ("Call", "21. bank/pay with amount 121 (action 21) → failed"),
         ("Also executed", "actions 11 to 20"),
         ("It did not happen, and is skipped", "call 21, of bank/pay (action 21)"),
@@ -358,6 +358,7 @@ async fn a_command_records_an_action_as_made_by_hand() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_shows_a_requester_who_has_accepted_a_changed_tool() {
     let mut payout = Payout::start().await;
+    payout.bind(&format!("{BINDINGS}{TRUSTED_REQUESTER}"));
     let start = json!({ "process": "payout", "inputs": { "amount": 48 }, "requestId": "own" });
     let started = tool(&payout.dev.json, token(&payout.dev.json, "ops@example.com"), "start_run", start).await;
     started["data"]["run"]["id"].as_str().unwrap().clone_into(&mut payout.run);
@@ -376,6 +377,7 @@ async fn the_log_shows_a_requester_who_has_accepted_a_changed_tool() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_erasure_does_not_hide_that_a_person_approved_her_own_payment() {
     let mut payout = Payout::start().await;
+    payout.bind(&format!("{BINDINGS}{TRUSTED_REQUESTER}"));
     let start = json!({ "process": "payout", "inputs": { "amount": 4800 }, "requestId": "own" });
     let started = tool(&payout.dev.json, token(&payout.dev.json, "fin@example.com"), "start_run", start).await;
     started["data"]["run"]["id"].as_str().unwrap().clone_into(&mut payout.run);

@@ -43,10 +43,10 @@ fn an_imported_folder_is_published_with_its_rules_and_their_absence_is_said() {
     let process = |arguments: &[&str]| run(&[&["process", "--data", data.to_str().unwrap()], arguments].concat());
     let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/order-refund");
     let steps = format!("{example}/PROCESS.md");
-    for command in ["check", "import"] {
-        let (_, _, err) = process(&[command, &steps]);
-        assert!(err.contains("to include its rules, name the folder") && err.contains(NO_RULE), "{err}");
-    }
+    let (_, _, err) = process(&["check", &steps]);
+    assert!(err.contains("to include its rules, name the folder") && err.contains(NO_RULE), "{err}");
+    let (status, _, err) = process(&["import", &steps]);
+    assert!(status == 1 && err.contains("name the folder instead"), "{err}");
     let (_, out, err) = process(&["import", example]);
     assert!(out.contains("actions.shop/refund: set to") && err.is_empty(), "{out}{err}");
     let (_, out, err) = process(&["publish", "order-refund"]);

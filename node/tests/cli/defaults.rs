@@ -46,8 +46,7 @@ impl Dev {
 impl Refund {
     fn requested_by(who: &str) -> Self {
         let dev = Dev::new("");
-        // The development server has published the same rules.
-        dev.says("ops", &format!("process apply {EXAMPLE}"), "unchanged");
+        dev.says("ops", &format!("process apply {EXAMPLE}"), "published");
         let run = dev.start_run(who, "order-refund order=A-17 complaint=Broken");
         dev.work(
             "order-refund",
@@ -82,7 +81,7 @@ fn the_requester_cannot_choose_herself_but_decides_a_step_for_the_initiator() {
   - { id: paid, finish: paid }";
     dev.apply("expense", steps, "tools: { pay: { bank/pay: {} } }\naccess: { agents: { pay: [agent:agent-1] } }");
     let run = dev.start_run("mira", "expense manager=mira@example.com");
-    dev.says("mira", &format!("work decide {} approved --yes", dev.item_of(&run)), "approved");
+    dev.says("mira", &format!("work decide {} approved --yes", dev.item_of(&run)), "Sent.");
     let item = dev.item_of(&run);
     dev.says("mira", &format!("work decide {item} approved --yes"), "Somebody else has to decide it.");
     assert_eq!(dev.item_of(&run), item);
@@ -92,8 +91,8 @@ fn the_requester_cannot_choose_herself_but_decides_a_step_for_the_initiator() {
 fn an_operator_does_not_take_over_the_approval() {
     let refund = Refund::requested_by("mira");
     let reassign = format!("work reassign {} --to ops@example.com --reason Urgent --yes", refund.item);
-    refund.dev.says("ops", &reassign, "chose");
-    refund.approve("ops", "forbidden");
+    refund.dev.says("ops", &reassign, "second person");
+    refund.approve("ops", "quorate:");
     assert!(refund.waits());
 }
 
@@ -108,7 +107,7 @@ fn a_colleague_without_a_part_in_the_run_does_not_read_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn another_agent_does_not_get_the_paying_step() {
     let refund = Refund::requested_by("mira");
-    refund.approve("fin", "approved");
+    refund.approve("fin", "Sent.");
     let (dev, claim) = (&refund.dev.json, json!({ "runId": refund.run, "stepId": "pay", "requestId": "1" }));
     assert_eq!(tool(dev, token(dev, "agent-2"), "claim", claim).await["error"]["code"], "not_found");
 

@@ -24,7 +24,7 @@ impl Bed {
         let shop = ToolServer::start(Ipv4Addr::LOCALHOST.into()).await.unwrap();
         shop.write_config(&folder.0.join("mcp.json")).unwrap();
         let bed = Self { data: folder.0.join(".quorate-dev"), folder, shop };
-        bed.succeed("gateway init --mcp-config mcp.json");
+        bed.succeed("gateway init --mcp-config mcp.json --agents agent-1");
         bed
     }
 

@@ -76,10 +76,10 @@ fn frozen_settings_are_accepted() {
             let mut check = quorate(&["config", "check", "--config", file.to_str().unwrap()]);
             // The upgrade page names these two lines.
             let text = std::fs::read_to_string(&file).unwrap();
-            if !text.contains("backup:") {
-                check.env("QUORATE_BACKUP", "none");
-            } else if !text.lines().any(|line| line.contains("backup:") && line.contains("key_env")) {
-                check.env("QUORATE_BACKUP__KEY_ENV", "none");
+            match text.lines().find(|line| line.starts_with("backup:")) {
+                None => _ = check.env("QUORATE_BACKUP", "none"),
+                Some(line) if !line.contains("key_env") => _ = check.env("QUORATE_BACKUP__KEY_ENV", "none"),
+                Some(_) => {}
             }
             let output = check.current_dir(&folder.0).env("SECRET", &secret).output().unwrap();
             let (status, _, error) = status_and_text(&output);

@@ -9,8 +9,7 @@ use crate::eventually;
 use crate::sample::{list, text};
 
 /// One organization before the raise.
-pub struct Before<'a> {
-    client: &'a Client,
+pub struct Before {
     /// The changes that `process check-upgrade` lists, by process.
     listed: BTreeMap<String, Vec<Value>>,
     bindings: BTreeMap<String, Value>,
@@ -32,13 +31,13 @@ async fn without_agents(client: &Client) -> BTreeSet<String> {
     causes.flat_map(|cause| list(&cause["steps"])).map(|step| text(&step["run"]["process"]).to_owned()).collect()
 }
 
-impl<'a> Before<'a> {
-    pub async fn read(client: &'a Client) -> Self {
+impl Before {
+    pub async fn read(client: &Client) -> Self {
         let (status, report) = client.command(&["process", "check-upgrade", "--json"]);
         let changes = |item: &Value| (text(&item["process"]).to_owned(), list(&item["changes"]).to_vec());
         let listed: BTreeMap<_, _> = list(&report["items"]).iter().map(changes).collect();
         assert_eq!(status == 1, listed.values().flatten().any(|change| change["isRequired"] == true), "{report}");
-        Self { client, listed, bindings: all_bindings(client).await }
+        Self { listed, bindings: all_bindings(client).await }
     }
 
     fn paths_of(&self, process: &str) -> BTreeSet<&str> {
@@ -46,8 +45,7 @@ impl<'a> Before<'a> {
     }
 
     /// Compares the listing with what the raise has done, and adds the lines that it has asked for.
-    pub async fn compare_and_repair(self) {
-        let client = self.client;
+    pub async fn compare_and_repair(self, client: &Client) {
         for process in without_agents(client).await {
             assert!(self.paths_of(&process).contains("access.agents"), "{process} waits, and is not listed");
         }
@@ -77,7 +75,6 @@ fn add_success(bindings: &mut Value, paths: &BTreeSet<&str>) {
     }
 }
 
-/// The test clock must have passed the waiting time.
 pub async fn wait_for_raise(operator: &Client) {
     eventually(async || {
         let (_, report) = operator.command(&["process", "check-upgrade", "--json"]);

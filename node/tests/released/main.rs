@@ -81,29 +81,10 @@ enum Start {
 
 /// The test clock starts at the time of the last entry. So no lease has ended, and all answers are still the same.
 async fn continues_where_it_stopped(sample: &Sample) {
-    let (services, data) = (Services::start().await, sample.path("data"));
-    let (nodes, shards) = (sample.recording["nodes"].to_string(), sample.recording["shards"].to_string());
-    let (evaluator, webhook) = (services.evaluator_url(), services.webhook_url());
-    let arguments = [
-        "--test-clock",
-        "--test-keep-level",
-        "--nodes",
-        &nodes,
-        "--shards",
-        &shards,
-        "--evaluator-url",
-        &evaluator,
-        "--notify-url",
-        &webhook,
-        "--secret",
-        webhooks::SECRET,
-    ];
+    let services = Services::start().await;
     sample.write_webhook_secret();
-    let server = Server::dev(&data, &arguments);
-    let dev = dev_json(&data);
-    // The last node has missed writes.
-    let url = |name: &str| list(&dev[name]).last().unwrap().as_str().unwrap();
-    let client = |org: &str| Client::new(sample, &data, org, url("mcp"), url("admin"));
+    let server = start_dev(sample, &services, &["--test-keep-level"]);
+    let client = |org: &str| client_of_dev(sample, org);
     let clients: Vec<_> = sample.organizations().map(client).collect();
 
     for client in &clients {
@@ -148,12 +129,15 @@ async fn continues_where_it_stopped(sample: &Sample) {
     for client in &clients {
         organizations.push(level_8::Before::read(client).await);
     }
-    let advance = json!({ "method": "POST", "path": "/test/clock", "body": r#"{"advance":"1d"}"# });
-    demo.send(&advance).await;
-    level_8::wait_for_raise(&demo).await;
-    for organization in organizations {
-        organization.compare_and_repair().await;
+    stop(server);
+
+    let server = start_dev(sample, &services, &[]);
+    let clients: Vec<_> = sample.organizations().map(client).collect();
+    level_8::wait_for_raise(&client("demo")).await;
+    for (organization, client) in organizations.into_iter().zip(&clients) {
+        organization.compare_and_repair(client).await;
     }
+    client("demo").send(&json!({ "method": "POST", "path": "/test/clock", "body": r#"{"advance":"1d"}"# })).await;
     if let Some(bound) = clients.iter().find(|client| client.org == bindings::ORGANIZATION) {
         bindings::schedules_continue(bound).await;
     }
@@ -162,6 +146,22 @@ async fn continues_where_it_stopped(sample: &Sample) {
     }
     stop(server);
     sample.verify_rows();
+}
+
+fn start_dev(sample: &Sample, services: &Services, more: &[&str]) -> Server {
+    let (nodes, shards) = (sample.recording["nodes"].to_string(), sample.recording["shards"].to_string());
+    let (evaluator, webhook) = (services.evaluator_url(), services.webhook_url());
+    let cluster = ["--test-clock", "--nodes", &nodes, "--shards", &shards];
+    let services = ["--evaluator-url", &evaluator, "--notify-url", &webhook, "--secret", webhooks::SECRET];
+    Server::dev(&sample.path("data"), &[&cluster, services.as_slice(), more].concat())
+}
+
+/// Calls the last node, which has missed writes.
+fn client_of_dev(sample: &Sample, org: &str) -> Client {
+    let data = sample.path("data");
+    let dev = dev_json(&data);
+    let url = |name: &str| list(&dev[name]).last().unwrap().as_str().unwrap();
+    Client::new(sample, &data, org, url("mcp"), url("admin"))
 }
 
 /// With `quorate serve` and the clock of this machine, all leases and waits have ended.

@@ -99,9 +99,9 @@ async fn limits_without_room(client: &Client, argument: &str, value: &str) -> Ve
     without_room.map(|finding| finding["limit"].clone()).collect()
 }
 
+/// They lack the lines that a file now needs, so an owner has to import the draft again.
 async fn draft_has_its_bindings(client: &Client, process: &str) {
-    let publish = json!({ "method": "POST", "path": format!("/processes/{process}/publish"), "body": "{}" });
-    client.send(&publish).await;
-    let bindings = client.get(&format!("/processes/{process}/bindings")).await;
-    assert_eq!(bindings["actions"][payouts::TOOL]["same_approver"], true, "{bindings}");
+    let draft = client.get(&format!("/drafts/{process}")).await;
+    assert!(draft["bindings"].to_string().contains("same_approver"), "{draft}");
+    assert_eq!(client.status("ops", "POST", &format!("/processes/{process}/publish"), "{}").await, 422);
 }

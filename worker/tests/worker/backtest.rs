@@ -187,6 +187,7 @@ async fn with_script(fixture: &Fixture, step: &str, options: &str) -> Value {
     ended.report
 }
 
+const AGENTS: &str = "access: { agents: { '*': [agent:worker] } }";
 const IS_FIRST: &str = "{ ! test -s starts && echo >starts; }";
 
 #[tokio::test]
@@ -195,7 +196,7 @@ async fn a_refused_or_omitted_payment_fails_in_any_repeat() {
     let rule = "{ calls: 1, required: true, approval: finance_ok, arguments: { amount: steps.assess.output.amount }, free: [order, account] }";
     fixture.write(
         "order-refund/bindings.yaml",
-        &format!("gates: {{ pay: [{{ needs: finance_ok }}] }}\ntools: {{ pay: {{ shop/refund: {rule} }} }}"),
+        &format!("gates: {{ pay: [{{ needs: finance_ok }}] }}\ntools: {{ pay: {{ shop/refund: {rule} }} }}\n{AGENTS}"),
     );
     let pay = format!(
         r#"pay() {{ "$QUORATE" call shop/refund '{{"order":"'${{2:-A}}'","amount":'$1',"account":"{ACCOUNT}"}}' -- true >&2; }}"#
@@ -373,7 +374,10 @@ async fn proposed_actions_are_compared_and_a_making_step_is_refused() {
     let steps = "[{ id: work, agent: Propose. }, { id: check, person: initiator, approve: Right?, on_reject: work },
   { id: pay, agent: Pay. }, { id: done, finish: done }]";
     fixture.publish_steps("payout", "{ text: string }", steps);
-    fixture.write("rules.yaml", "actions: { bank/pay: { require: { /amount: { at_most: 100 } } } }");
+    fixture.write(
+        "rules.yaml",
+        &format!("actions: {{ bank/pay: {{ require: {{ /amount: {{ at_most: 100 }} }} }} }}\n{AGENTS}"),
+    );
     fixture.operate(&["process", "bindings", "payout", "--yes", "--set", fixture.path("rules.yaml").to_str().unwrap()]);
     let proposing = |amounts: &[u32]| {
         let calls = amounts

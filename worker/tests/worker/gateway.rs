@@ -130,8 +130,7 @@ async fn an_agent_cannot_turn_a_running_call_into_a_second_one() {
 #[tokio::test]
 async fn bindings_can_demand_the_gateway_or_a_named_worker() {
     let mut site = Site::new().await;
-    let access =
-        r#"access: { agents: { work: ["agent:bot through:gateway"], "*": ["through:gateway", "agent:payer"] } }"#;
+    let access = r#"access: { readers: everybody, agents: { work: ["agent:bot through:gateway"], "*": ["through:gateway", "agent:payer"] } }"#;
     let (run, agent) = (start_run(&site, &format!("{ACTIONS}\n{access}"), "live").await, site.start(STEPS).await);
     let (direct, step) = (site.direct("bot"), json!({ "runId": run, "stepId": "work" }));
     assert_eq!(direct.call("get_work", json!({})).await.data()["items"], json!([]));

@@ -15,7 +15,7 @@ use crate::fixture::{Fixture, LONG_LEASE_S, eventually, serve};
 pub const SECRET: &str = "sk_live_0123456789";
 pub const HOLD: &str = "--hold agent-calls";
 pub const STEPS: &str = "--process refund";
-pub const AGENTS: &str = "--agents bot,stranger,colleague,other";
+pub const AGENTS: &str = "--agents bot,stranger,colleague,other,key:kims";
 pub const PAY: &str = "shop__pay";
 pub const FIND: &str = "shop__find";
 

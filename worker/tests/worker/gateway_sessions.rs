@@ -93,9 +93,17 @@ async fn a_write_is_refused_if_a_read_has_used_another_session() {
     eventually("the records", async || records("gateway-0.log") + records("gateway-1.log") >= 12).await;
 }
 
+async fn with_desk_in_job() -> Site {
+    let site = Site::with_desk(json!({})).await;
+    std::fs::create_dir(site.fixture.path("job")).unwrap();
+    site.fixture.write("job/PROCESS.md", &site.fixture.read("process.md"));
+    site.fixture.apply("job", "tools: { work: { desk/select: {}, desk/echo: {}, desk/run: {} } }");
+    site
+}
+
 #[tokio::test]
 async fn only_a_step_that_has_used_an_ended_session_is_told_of_it() {
-    let mut site = Site::with_desk(json!({})).await;
+    let mut site = with_desk_in_job().await;
     let agent = site.start("--process job").await;
     let call = async |claim: &str, tool: &str, text: &str| {
         agent.ask(tool, json!({ "quorate_claim": claim, "text": text })).await
@@ -113,7 +121,7 @@ async fn only_a_step_that_has_used_an_ended_session_is_told_of_it() {
 
 #[tokio::test]
 async fn a_claim_is_told_of_its_calls_at_another_replica() {
-    let mut site = Site::with_desk(json!({})).await;
+    let mut site = with_desk_in_job().await;
     let first = site.start("--process job").await;
     let second = site.start("--process job").await;
     let claim = first.claim(&site.fixture.start("job", "A").await, "work").await;

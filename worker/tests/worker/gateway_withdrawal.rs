@@ -86,8 +86,8 @@ async fn only_its_own_agent_reads_and_withdraws_a_call() {
     assert_eq!(stranger.call("list_runs", json!({})).await.data()["items"], json!([]));
 
     let bindings = site.fixture.read("agent-calls/bindings.yaml");
-    for (removed, caller) in [("readers:", &stranger), ("withdraw_at:", &agent)] {
-        site.fixture.write("agent-calls/bindings.yaml", &bindings.replace(removed, "#"));
+    for (old, new, caller) in [("readers: []", "readers: everybody", &stranger), ("withdraw_at:", "#", &agent)] {
+        site.fixture.write("agent-calls/bindings.yaml", &bindings.replace(old, new));
         site.apply("agent-calls");
         assert_contains(&withdraw(caller, &call).await.error(), "not withdrawn: only its own agent");
     }

@@ -164,7 +164,7 @@ async fn a_step_waits_for_a_proxy_that_lists_no_tools() {
     publish_with_rule(&fixture, "bound", "{}");
     fixture.write("down", "");
     let run = fixture.start("bound", "A").await;
-    let options = format!("{} {CONFIG}", Chat::scripted(&[]).await.options());
+    let options = format!("{} --mcp-config=mcp.json", Chat::scripted(&[]).await.options());
     assert_contains(&fixture.once(&options).await.unwrap_err(), "it lists no tools");
     assert_not_escalated(&fixture, &run).await;
 }

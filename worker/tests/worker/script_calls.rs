@@ -44,7 +44,7 @@ async fn a_person_gets_the_reason_of_a_failed_call_unless_a_retry_is_safe() {
 #[tokio::test]
 async fn only_a_person_asks_for_a_second_effect() {
     let fixture = Fixture::new(1, LONG_LEASE_S).await;
-    publish_with_rule(&fixture, "bound", "{ calls: 2 }");
+    publish_with_rule(&fixture, "bound", "{ calls: 2 }\nsecond_person: false");
     let run = work(&fixture, "bound", "A", r#"pay; exec echo '{"escalate": "Look."}'"#).await;
     fixture.decide(&run, "returned", "Again.").await;
     fixture.once(SCRIPT).await.unwrap();

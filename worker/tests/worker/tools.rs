@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::chat::{Chat, RESULT, answers, assert_not_escalated, calls, configure_ledger, converse, error, says};
 use crate::fixture::{Fixture, LONG_LEASE_S, assert_contains, build_folder};
 
-const CONFIG: &str = "--mcp-config=mcp.json --tool=*/*";
+const CONFIG: &str = "--mcp-config=mcp.json";
 const PAID: &str = r#"{"line": "paid"}"#;
 
 #[tokio::test]
@@ -67,6 +67,7 @@ async fn a_forbidden_tool_never_runs() {
     ] {
         configure_ledger(&fixture, &keys);
         fixture.start("job", "pay").await;
+        let option = if option.is_empty() && !offered.is_empty() { "--tool=*/*" } else { option };
         let responses = [calls("ledger__book", PAID), says(RESULT)];
         let requests = converse(&fixture, &format!("{CONFIG} {option}"), &responses).await;
         assert_eq!(requests[0].tool_names().join(" ").replace("ledger__", ""), offered, "{keys}");

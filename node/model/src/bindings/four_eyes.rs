@@ -172,6 +172,10 @@ pub(super) fn restrict(
     limit: &RunRules,
     weaker: &mut Weakenings,
 ) {
+    weaker.report(
+        limit.has_calls() && !before.has_calls(),
+        "four_eyes: without calls, requesters can approve their own runs",
+    );
     // With calls, an entry that excludes nobody lets the requester approve.
     for step in before.four_eyes.keys().filter(|step| before.excludes_nobody(step)) {
         if limit.has_calls() && !limit.four_eyes.contains_key(step) {

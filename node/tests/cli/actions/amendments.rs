@@ -62,7 +62,7 @@ async fn a_held_call_has_each_value_once_and_the_reason_as_a_claim() {
         PAYOUT.replace("id: assess", "id: propose").replace("id: pay", "id: make").replace("inputs.amount", "it");
     payout.dev.folder.file("payout/PROCESS.md", &steps.replace("amount: number", declared));
     let bindings = "roles: { finance: g_finance }\nactions: { bank/pay: { approval: ok } }";
-    let file = payout.dev.folder.file("payout/bindings.yaml", bindings);
+    let file = payout.dev.folder.file("payout/bindings.yaml", &opened(bindings));
     payout.dev.says("ops", &format!("process apply --yes {}", file.parent().unwrap().display()), "published version 2");
     let arguments = json!({ "sql": "DELETE FROM sessions\nWHERE user_id = 7" });
     let inputs =

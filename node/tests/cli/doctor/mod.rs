@@ -206,7 +206,7 @@ async fn nothing_works_at_a_silent_service() {
 #[test]
 fn errors_in_the_settings_are_failures() {
     let folder = Folder::new();
-    let file = folder.file("quorate.yaml", "data_dir: data\n");
+    let file = folder.file("quorate.yaml", "data_dir: data\nbackup: none\n");
     let (status, text, _) = run(&["doctor", "--json", "--config", file.to_str().unwrap()]);
     let report = Report { status, text };
     report.has("settings", "values", "failed", "public_url");

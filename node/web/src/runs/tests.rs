@@ -51,8 +51,12 @@ impl Browser {
     }
 
     async fn send(&self, who: TestCaller, path: &str, form: Option<&str>) -> Page {
+        self.send_with(&self.cookie(who).await, path, form).await
+    }
+
+    async fn send_with(&self, cookie: &str, path: &str, form: Option<&str>) -> Page {
         let request = Request::builder().method(if form.is_some() { "POST" } else { "GET" }).uri(path);
-        let request = request.header(header::COOKIE, self.cookie(who).await);
+        let request = request.header(header::COOKIE, cookie);
         let request = request.header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
         let request = request.body(Body::from(form.unwrap_or_default().to_owned())).unwrap();
         let response = self.router.clone().oneshot(request).await.unwrap();

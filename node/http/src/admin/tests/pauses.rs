@@ -4,7 +4,8 @@ use super::*;
 
 const SOURCE: &str =
     "---\nname: p\ndescription: d\nsteps: [{ id: pay, agent: Pay it }, { id: z, finish: paid }]\n---\n";
-const BINDINGS: &str = "access: { owners: [mira@example.com] }\ntools: { pay: { bank/pay: {} } }\n";
+const BINDINGS: &str =
+    "access: { owners: [mira@example.com], agents: { '*': [agent:payer] } }\ntools: { pay: { bank/pay: {} } }\n";
 
 /// Mira owns the process `p`, and not `q`.
 async fn with_owner(more: &str) -> TestServer {

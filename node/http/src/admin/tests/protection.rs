@@ -97,7 +97,7 @@ async fn the_first_entry_of_a_section_can_need_a_second_person() {
     ] {
         assert_eq!(server.error("PUT", BINDINGS, format!("{file}{entry}")).await.1, ["second_owner_needed"], "{entry}");
     }
-    server.ok("PUT", BINDINGS, format!("{closed}tools: {{ pay: {{ bank/pay: {{ calls: 1 }} }} }}")).await;
+    server.ok("PUT", BINDINGS, format!("{file}tools: {{ pay: {{ bank/pay: {{ calls: 1 }} }} }}")).await;
 }
 
 #[tokio::test]

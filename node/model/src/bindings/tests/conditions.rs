@@ -53,8 +53,7 @@ fn a_file_is_told_of_a_rule_that_its_author_cannot_have_meant() {
         (tool("key_argument: /n/key"), Err("also in arguments")),
         (tool("free: [key], key_argument: key"), Err("also in arguments or free")),
         (tool("key_argument: /"), Err("must be the name of an argument")),
-        (protected(""), Ok("write protected: full")),
-        (protected("second_person: true"), Ok("")),
+        (protected(""), Ok("")),
         (protected("receipts: { pay: { approval: first, tool: a/c } }"), Ok("tools.pay does not have a/c")),
     ] {
         let found = payment(&file).map(|(_, warnings)| warnings);

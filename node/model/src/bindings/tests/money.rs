@@ -11,6 +11,7 @@ const DIRECTOR_FIRST: &str = "[director_ok, finance_ok, pay] }
   - { id: director_ok, approve: Sure?, person: lead }
   - { id: finance_ok,";
 const CENTS: &str = "amount: { at: /amount, currency: /currency, minor_units: true }";
+const SUCCESS: &str = "success: { /id: { exists: true } }";
 const FINANCE: &str = "approvals: { finance_ok: { above: { EUR: 100 } } }";
 const POLICY: &str = "amount: { at: /amount, currency: /currency, minor_units: true, decimals: { ISK: 2 } }, \
     approvals: { finance_ok: { above: { JPY: 15000, EUR: 100.0 } }, \
@@ -136,7 +137,9 @@ fn numbers_of_another_unit_or_of_the_request_get_a_warning() {
     let bounded =
         rule(&format!("{CENTS}, {FINANCE}, require: {{ /amount: {{ at_most: {{ path: inputs.amount }} }} }}"));
     let summed = |code| {
-        format!("{{ show: {{ /a: {{ currency: {code} }} }}, limits: {{ a: {{ sum: /a, at_most: 5, per: 1d }} }} }}")
+        format!(
+            "{{ {SUCCESS}, show: {{ /a: {{ currency: {code} }} }}, limits: {{ a: {{ sum: /a, at_most: 5, per: 1d }} }} }}"
+        )
     };
     let unbounded = rule(&format!("{CENTS}, {FINANCE}"));
     expect(&[
@@ -173,7 +176,9 @@ fn sentences_and_the_map_have_each_tier() {
 
 #[test]
 fn each_amount_is_changed_as_ordinary_money_and_a_shared_limit_in_all_rules() {
-    let file = |first: &str, second: &str| rules_of(&format!("actions: {{ a/b: {{ {first} }}, a/c: {{ {second} }} }}"));
+    let file = |first: &str, second: &str| {
+        rules_of(&format!("actions: {{ a/b: {{ {SUCCESS}, {first} }}, a/c: {{ {SUCCESS}, {second} }} }}"))
+    };
     let before = file(POLICY, POLICY);
     assert_eq!(thresholds(&before, &in_utc).len(), 2 * 4 + 2);
     for (key, old) in [
@@ -198,7 +203,7 @@ fn a_tool_with_one_currency_shares_a_limit_with_one_that_has_several() {
         };
         let any = format!("amount: {{ at: /amount, currency: /currency }}, {}", limits(&format!(", JPY: {yen}")));
         let euros = format!("amount: {{ at: /amount, currency: EUR }}, {}", limits(""));
-        rules_of(&format!("actions: {{ a/b: {{ {euros} }}, a/c: {{ {any} }} }}"))
+        rules_of(&format!("actions: {{ a/b: {{ {SUCCESS}, {euros} }}, a/c: {{ {SUCCESS}, {any} }} }}"))
     };
     let mut rules = file(500);
     set_threshold(&mut rules, "limits day JPY", "250").unwrap();

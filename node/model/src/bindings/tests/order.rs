@@ -109,7 +109,11 @@ fn bindings_that_accept_a_further_move_are_weaker_and_a_restore_accepts_none() {
             for source in [old, new].into_iter().filter(|_| *place != "OWNERS") {
                 // It also keeps the agents of a step that the others leave open, and adds no receipt. Both affect who sends events.
                 let may_send = *place == "AGENTS" || !new.bindings.rules.controls.tools.receipts.is_empty();
-                let found = oracle.new_move(&source.bindings, &both).filter(|it| !(may_send && it.contains("Send")));
+                // Without that receipt, the process can have no calls at all.
+                let may_approve = source.bindings.rules.has_calls() && !both.rules.has_calls();
+                let is_expected =
+                    |it: &String| (may_send && it.contains("Send")) || (may_approve && it.contains("mira"));
+                let found = oracle.new_move(&source.bindings, &both).filter(|it| !is_expected(it));
                 wrong.extend(
                     found.map(|moves| format!("restored before {:?}: accepts {moves}", new.changes_since(old))),
                 );
@@ -227,7 +231,6 @@ fn only_the_looser_direction_of_a_change_is_weaker() {
         (none(), tool("approval: first, required: true"), false, true),
         (none(), tool("hash_only: true"), true, true),
         (none(), "events: { paid: [id:hana, agent:bank] }".to_owned(), false, true),
-        (none(), "second_person: true".to_owned(), false, true),
         (none(), "gates: { pay: [{ needs: first }] }".to_owned(), false, true),
         (none(), "files: [order]".to_owned(), false, true),
         (none(), "key: country".to_owned(), false, true),

@@ -115,6 +115,7 @@ async fn a_leader_that_wins_the_same_term_twice_is_noticed_when_the_intact_node_
     stop_node(&network, &nodes[reset]).await;
 
     let mut terms = Vec::new();
+    let engines: Vec<_> = engines.iter().map(|engine| Arc::new(engine.crashed())).collect();
     for (follower, indexes) in [(intact, 10..20), (away, 20..25)] {
         let pair = [
             start_node(&network, nodes[reset].node(), Arc::new(engines[reset].crashed())).await,
@@ -132,10 +133,11 @@ async fn a_leader_that_wins_the_same_term_twice_is_noticed_when_the_intact_node_
             continue;
         }
         assert_eq!(terms[0], terms[1]);
-        let returned = start_node(&network, nodes[intact].node(), Arc::clone(&engines[intact]) as _).await;
+        let engine = Arc::new(engines[intact].crashed());
+        let returned = start_node(&network, nodes[intact].node(), Arc::clone(&engine) as _).await;
         let reports = || returned.ready().is_err_and(|why| why.contains("This node has these writes: keep its data"));
         wait_until("the node does not report the lost writes", reports).await;
-        let state = super::super::stored_state(&*engines[intact], SHARD).unwrap();
+        let state = super::super::stored_state(&*engine, SHARD).unwrap();
         assert!((10..19).all(|index| file_chunk(&state, file(), index).unwrap().is_some()));
         stop_node(&network, &returned).await;
         shut_down(&pair).await;

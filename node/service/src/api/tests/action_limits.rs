@@ -186,7 +186,10 @@ fn the_note_of_a_limit_shows_amounts_as_its_rule_does() {
     ] {
         let server = TestServer::new();
         let limits = "limits: { daily: { sum: /amount, at_most: 10, per: 1d } }";
-        let mut payouts = Payouts::new(&server, &format!("show: {{ /amount: {{ {show} }} }}, {limits}"));
+        let mut payouts = Payouts::new(
+            &server,
+            &format!("show: {{ /amount: {{ {show} }} }}, success: {{ text: {{ not_equals: declined }} }}, {limits}"),
+        );
         let note = payouts.pay(r#""amount":45"#);
         assert_has(&note, &format!("allows {allowed} in 1d."));
         assert_has(&note, &format!("this action adds {added}."));

@@ -5,6 +5,7 @@ use quorate_proto::catalog::ChangeId;
 use quorate_proto::shard::{Action, Decide, Decision};
 use quorate_proto::tools::CallAnswer;
 use quorate_statemachine::replay::questions::notes::SKIP_CHOICE;
+use quorate_testing::bindings::TRUSTED_REQUESTER;
 
 use super::action_calls::{SEND, approved};
 use super::action_limits::{ONCE, assert_has};
@@ -126,11 +127,10 @@ fn only_the_present_offer_of_the_server_counts() {
 }
 
 #[test]
-fn four_eyes_rules_exclude_the_requester_from_skipping() {
+fn the_requester_is_excluded_from_skipping() {
     let server = TestServer::new();
     let options = format!("{ABOVE_100}, {SMALL}");
     let refund = start(&server, &options);
-    refund.bind(&format!("{}\nfour_eyes: {{ ok: {{ requester: true }} }}\n", rule(&options)));
     refund.stopped_at(&approved(&refund, &[60, 1].map(amount)), 1);
     assert_has(&refund.skip_as(&requester()), "changes what was approved");
 }
@@ -140,10 +140,11 @@ fn the_requester_skips_nothing_in_a_protected_process() {
     let server = TestServer::new();
     let options = format!("{ABOVE_100}, {SMALL}");
     let refund = start(&server, &options);
+    refund.bind(&(rule(&options) + TRUSTED_REQUESTER));
     refund.stopped_at(&approved(&refund, &[60, 70, 1].map(amount)), 1);
     assert_eq!(refund.skip_as(&requester()), "");
 
-    refund.bind(&(rule(&options) + PROTECTED));
+    refund.bind(&(rule(&options) + PROTECTED + TRUSTED_REQUESTER));
     refund.stopped_at(&refund.claim("pay"), 2);
     assert_has(&refund.skip_as(&requester()), "its process is protected");
     assert_eq!(refund.skip_as(&caller("olga")), "");

@@ -12,6 +12,7 @@ use quorate_proto::GroupId;
 use quorate_proto::tools::CallAnswer;
 use quorate_raft::groups::Groups as _;
 use quorate_raft::memory::MemoryGroups;
+use quorate_testing::bindings::TRUSTED_REQUESTER;
 
 use super::action_limits::{ONCE, Payouts, assert_has};
 use super::action_skips::{PROTECTED, requester};
@@ -82,7 +83,7 @@ fn the_requester_of_a_protected_run_cannot_have_an_announced_call_repeated() {
     let store = Store::default();
     let [old, new] = ["old", "new"].map(|id| store.cluster(id));
     let run = start(&old, ABOVE_100);
-    run.bind(&(rule(ABOVE_100) + PROTECTED));
+    run.bind(&(rule(ABOVE_100) + PROTECTED + TRUSTED_REQUESTER));
     run.assess(&[200, 300].map(amount), "ok");
     run.decide("fin", "approved");
     let in_new = restored(&run, &new);

@@ -15,6 +15,7 @@ use quorate_raft::memory::MemoryGroups;
 use quorate_statemachine::shard::keys::{Key, Tag};
 use quorate_statemachine::shard::verify::verify;
 use quorate_statemachine::store::{Read as _, Store as _};
+use quorate_testing::bindings::TRUSTED_REQUESTER;
 
 use super::actions::{self, ABOVE_100, amount};
 use super::outcomes::settle;
@@ -218,7 +219,7 @@ fn an_approval_by_the_requester_or_for_her_assistant_is_marked() {
     assistant.grant(Grant::ActsFor("fin@example.com"));
     for (starter, is_same) in [(caller("fin"), true), (assistant, true), (caller("a7"), false)] {
         let server = TestServer::new();
-        let mut refund = Refund::new(&server, &tools(""));
+        let mut refund = Refund::new(&server, &(tools("") + TRUSTED_REQUESTER));
         let view = refund.write(&starter, "start_run", r#""process":"refund","inputs":{"order":"A"}"#);
         refund.run = text(&view, "data.run.id");
         refund.pay(&refund.approve(), RIGHT);

@@ -18,6 +18,7 @@ use quorate_proto::{Caller, Code, Grant, GroupId};
 use quorate_raft::groups::Groups as _;
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::store::Read as _;
+use quorate_testing::bindings::TRUSTED_REQUESTER;
 
 use super::retention::{clean, keep_for, on_node, rows};
 use super::server::{TestGroups, TestServer, at, caller, text, value, wait};
@@ -392,7 +393,8 @@ fn a_gate_that_closes_during_a_claim_stops_its_calls_its_receipts_and_the_next_c
 #[test]
 fn an_owner_frees_no_call_of_a_protected_run_that_a_schedule_has_started_for_her() {
     let server = TestServer::new();
-    let mut refund = Refund::new(&server, &(tools("") + "access: { owners: [id:hana] }\nprotected: true"));
+    let mut refund =
+        Refund::new(&server, &(tools("") + TRUSTED_REQUESTER + "access: { owners: [id:hana] }\nprotected: true"));
     let id = ScheduleId { org: "demo".to_owned(), process: "refund".to_owned(), name: "rent".to_owned() };
     let mut inputs = agentprocess::json::Object::new();
     inputs.set("order", "A");
@@ -403,7 +405,7 @@ fn an_owner_frees_no_call_of_a_protected_run_that_a_schedule_has_started_for_her
     refund.pay(&claim, RIGHT);
     refund.end(&claim, 1, "done");
     assert_eq!(refund.free("olga", 1), Err(Code::Forbidden));
-    refund.bind(&tools(""));
+    refund.bind(&(tools("") + TRUSTED_REQUESTER));
     refund.free("olga", 1).unwrap();
 }
 

@@ -373,7 +373,7 @@ fn the_page_offers_each_person_her_own_answers() {
     };
     let page = payouts.0.page(&member("mira"), &address);
     assert_eq!(choices(&page), ["failed"]);
-    assert_has(&page, &["Not open to you: Make the call anyway", "its process is protected"]);
+    assert_has(&page, &["Not open to you: Make the call anyway", "excludes the person who requested the run"]);
 
     let page = payouts.0.page(&member("max"), &address);
     assert_eq!(choices(&page), ["returned", "made_by_hand", "completed", "failed"]);

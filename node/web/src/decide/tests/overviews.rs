@@ -63,6 +63,7 @@ fn only_those_who_read_the_rules_learn_of_missing_safeguards() {
     payouts.0.bind(
         "payout",
         "units: { amount: EUR, payable: EUR }
+four_eyes: { ok: { requester: false } }
 actions: { bank/pay: { proposed_in: assess, made_in: pay, amount: { at: /amount, currency: EUR }, correctable: [/amount],
   success: { text: { not_equals: declined } },
   approvals: { ok: { above: { EUR: 10 } } }, require: { /amount: { at_most: { path: steps.review.output.payable } } } } }",

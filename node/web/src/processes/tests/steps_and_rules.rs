@@ -105,6 +105,7 @@ async fn an_edit_changes_steps_and_rules_at_once_and_keeps_the_rest() {
     assert_eq!(bindings(&browser, "p").await, expected);
     assert_eq!(publish(&browser, Operator, "p", &page).await.location, "/processes/p?published=2");
     expected["actions"]["shop/refund"]["made_in"] = json!("settle");
+    expected["second_person"] = json!(true);
     assert_eq!(bindings(&browser, "p").await, expected);
     assert!(browser.show(Operator, "/drafts/p").await.contains("There is nothing to publish"));
 }
@@ -183,7 +184,8 @@ async fn an_import_takes_both_files_and_a_corrected_text_keeps_the_rules() {
     let wrong = browser.import(Operator, &[("request", "r"), ("text", SOURCE), ("bindings", "action: {}")]).await;
     assert_in_order(&wrong.text, &["did you mean actions?", "name: p", "action: {}"]);
     assert_eq!(browser.open(Operator, "/drafts/p").await.status, 404);
-    browser.import(Operator, &[("request", "r"), ("text", SOURCE), ("bindings_file", RULES)]).await;
+    let file = format!("{RULES}access: {{ agents: {{ '*': [agent:payer] }} }}");
+    browser.import(Operator, &[("request", "r"), ("text", SOURCE), ("bindings_file", &file)]).await;
     let without_rules = json!({ "source": SOURCE }).to_string();
     assert_eq!(browser.server.error("POST", "/processes/p/apply", without_rules).await.0, "conflict");
     browser.server.import_and_publish(&format!("{SOURCE}More."), json!({ "lead": "g_1" })).await;
@@ -204,6 +206,6 @@ async fn a_form_of_the_rules_page_keeps_what_approvers_read() {
         ("save", "yes"),
     ];
     browser.post(Operator, "/processes/p/rules", &fields).await;
-    expected["access"] = json!({ "owners": ["mira@example.com"] });
+    expected["access"]["owners"] = json!(["mira@example.com"]);
     assert_eq!(bindings(&browser, "p").await, expected);
 }

@@ -268,9 +268,12 @@ async fn an_operator_ends_the_sessions_of_one_person_and_sees_each_export() {
     assert_in_order(&browser.show(Operator, "/audit").await, &["exported runs", "runs: 1"]);
     let mira = browser.server.authenticator.get().authenticate(browser.server.token(Person)).await.unwrap();
     browser.server.api.remember_person(&mira, None).await.unwrap();
+    let cookies = [browser.cookie(Person).await, browser.cookie(Operator).await];
     browser.server.ok("POST", "/sessions/end", r#"{"person":"Mira@example.com"}"#).await;
-    assert!(browser.send(Person, "/runs", None).await.location.starts_with("/sign-in"));
-    browser.show(Operator, "/runs").await;
+    assert!(browser.send_with(&cookies[0], "/runs", None).await.location.starts_with("/sign-in"));
+    assert_eq!(browser.send_with(&cookies[1], "/runs", None).await.status, 200);
+    // She can sign in again at once.
+    browser.show(Person, "/runs").await;
 }
 
 #[tokio::test]

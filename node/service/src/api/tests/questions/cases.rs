@@ -27,7 +27,7 @@ fn cancel(run: &Run<'_>) {
 fn going_past_a_protected_limit_needs_two_people() {
     let stage = Stage::new();
     let run = stage.ask(QuestionKind::Limit, PROTECTED);
-    run.answer(&member("lee"), Way::Reassign("g_other")).unwrap();
+    run.answer(&caller("olga"), Way::Reassign("g_other")).unwrap();
     run.answer(&member("lee"), Way::Return).unwrap();
     assert!(!begins(&run));
     assert_has(&text(&run.item(), "escalation.note"), "lee@example.com has allowed it");

@@ -6,6 +6,7 @@ use quorate_proto::shard::ShardCommand;
 use quorate_proto::tools::CallAnswer;
 use quorate_proto::{Assigned, Command};
 use quorate_raft::groups::Groups as _;
+use quorate_testing::bindings::TRUSTED_REQUESTER;
 
 use super::effects::{GOODS, start};
 use super::scenes::{Run, begins, member, shard};
@@ -15,7 +16,7 @@ use crate::api::tests::call_list::{entries, list};
 use crate::api::tests::server::{TestServer, at, caller, text, wait};
 
 const WEEK: u64 = 7 * 24 * 60;
-const FULL: &str = "protected: full\naccess: { owners: [kim@example.com] }";
+const PROTECTED: &str = "protected: true\naccess: { owners: [kim@example.com] }";
 
 fn expire(run: &Run<'_>) {
     run.server.advance(WEEK + 1);
@@ -35,7 +36,7 @@ fn last_call(server: &TestServer) -> Value {
 #[test]
 fn the_requester_does_not_renew_her_own_request_as_a_deputy() {
     let server = TestServer::new();
-    let run = start(&server, ", valid_for: 7d", "");
+    let run = start(&server, ", valid_for: 7d", TRUSTED_REQUESTER);
     run.get_approved(&[GOODS]);
     expire(&run);
     hand_over(&run, Assigned::Person("mira@example.com".to_owned()));
@@ -48,9 +49,9 @@ fn the_requester_does_not_renew_her_own_request_as_a_deputy() {
 }
 
 #[test]
-fn under_full_protection_nobody_approves_or_renews_a_value_that_she_has_typed() {
+fn under_protection_nobody_approves_or_renews_a_value_that_she_has_typed() {
     let server = TestServer::new();
-    let run = start(&server, ", valid_for: 7d", FULL);
+    let run = start(&server, ", valid_for: 7d", PROTECTED);
     run.assess(&[r#"{"amount":250}"#], "ok");
     assert!(run.shown().excludes_correctors);
     run.answer(&caller("fin"), Way::Correct).unwrap();
@@ -64,9 +65,9 @@ fn under_full_protection_nobody_approves_or_renews_a_value_that_she_has_typed() 
 }
 
 #[test]
-fn without_full_protection_she_approves_her_own_correction() {
+fn without_protection_she_approves_her_own_correction() {
     let server = TestServer::new();
-    let run = start(&server, "", &FULL.replace("full", "true"));
+    let run = start(&server, "", &PROTECTED.replace("protected: true", ""));
     run.assess(&[r#"{"amount":250}"#], "ok");
     run.answer(&caller("fin"), Way::Correct).unwrap();
     run.answer(&caller("fin"), Way::Approve).unwrap();
@@ -99,7 +100,7 @@ fn a_call_names_its_approver_its_renewer_and_who_let_it_be_tried_again() {
 #[test]
 fn the_entry_of_a_call_says_that_the_requester_has_renewed_it() {
     let server = TestServer::new();
-    let run = start(&server, ", valid_for: 7d", "");
+    let run = start(&server, ", valid_for: 7d", TRUSTED_REQUESTER);
     run.get_approved(&[GOODS]);
     expire(&run);
     run.answer(&caller("olga"), Way::Reassign("g_other")).unwrap();

@@ -6,6 +6,7 @@ use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Caller, Command, Grant, GroupId, RunId};
 use quorate_raft::groups::Groups as _;
 use quorate_raft::memory::MemoryGroups;
+use quorate_testing::bindings::TRUSTED_REQUESTER;
 
 use super::ways::Way;
 use crate::api::tests::action_calls::{SEND, approved};
@@ -143,9 +144,10 @@ impl Stage {
     }
 }
 
-/// `options` belong to the rule of the action.
+/// `options` belong to the rule of the action. Only the given `rules` apply, and no default.
 pub(super) fn bindings(options: &str, rules: &str) -> String {
-    format!("{}tools: {{ mail: {{ mail/send: {{ approval: ok }} }} }}\n{OWNERS}\n{rules}", rule(options))
+    let trust = if rules.contains("four_eyes") { "" } else { TRUSTED_REQUESTER };
+    format!("{}tools: {{ mail: {{ mail/send: {{ approval: ok }} }} }}\n{OWNERS}\n{trust}{rules}", rule(options))
 }
 
 pub(super) fn start<'a>(server: &'a TestServer, bindings: &str) -> Run<'a> {
