@@ -289,7 +289,9 @@ groups:
 
       - alert: QuorateClockWrong
         # A node is also unfit while it reaches too few others to compare its clock. Then it reports no difference.
-        expr: quorate_node_unfit{reason="clock"} == 1 and ignoring (reason) quorate_clock_ahead_ms
+        expr: >
+          (quorate_node_unfit{reason="clock"} == 1 and ignoring (reason) quorate_clock_ahead_ms)
+          or ignoring (reason) abs(quorate_clock_jump_ms) > 3600 * 1000
         for: 5m
         labels: { severity: warning }
         annotations:

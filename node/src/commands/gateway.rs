@@ -37,7 +37,7 @@ pub(super) enum Prepare {
 /// Reads pass. Any other call waits for a person, or follows the rules of a step.
 ///
 /// To try it out:
-///   quorate gateway init --mcp-config mcp.json
+///   quorate gateway init --mcp-config mcp.json --agents assistant
 ///   quorate dev --gateway mcp.json --hold agent-calls --data ~/.quorate-dev
 ///
 /// With your server:

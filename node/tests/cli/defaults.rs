@@ -29,7 +29,7 @@ impl Dev {
         let data = self.folder.0.join("data");
         let options = ["worker", "--once", "--process", process, "--data", data.to_str().unwrap()];
         let script = format!("{script}\necho '{{\"summary\": \"Done.\"}}'");
-        let (status, _, log) = run(&[options.as_slice(), &["--", "sh", "-ec", &script]].concat());
+        let (status, _, log) = run(&[options.as_slice(), &["--", "/bin/sh", "-ec", &script]].concat());
         assert_eq!(status, 0, "{log}");
         log
     }
@@ -112,7 +112,7 @@ async fn another_agent_does_not_get_the_paying_step() {
     assert_eq!(tool(dev, token(dev, "agent-2"), "claim", claim).await["error"]["code"], "not_found");
 
     // The named agent gets it, and a refusal of the shop is no payment.
-    refund.dev.work("order-refund", r#""$QUORATE" actions make -- echo '{"status": "declined"}'"#);
+    refund.dev.work("order-refund", r#""$QUORATE" actions make -- /bin/echo '{"status": "declined"}'"#);
     refund.dev.says("ops", "runs calls", "failed");
 }
 

@@ -99,9 +99,10 @@ async fn limits_without_room(client: &Client, argument: &str, value: &str) -> Ve
     without_room.map(|finding| finding["limit"].clone()).collect()
 }
 
-/// They lack the lines that a file now needs, so an owner has to import the draft again.
+/// They lack the lines that a file now needs, so an owner has to add those.
 async fn draft_has_its_bindings(client: &Client, process: &str) {
-    let draft = client.get(&format!("/drafts/{process}")).await;
-    assert!(draft["bindings"].to_string().contains("same_approver"), "{draft}");
-    assert_eq!(client.status("ops", "POST", &format!("/processes/{process}/publish"), "{}").await, 422);
+    let (draft, publish) = (format!("/drafts/{process}"), format!("/processes/{process}/publish"));
+    assert_eq!(client.status("ops", "POST", &publish, "{}").await, 422);
+    let bindings: Value = serde_json::from_str(text(&client.get(&draft).await["bindings"]["text"])).unwrap();
+    assert_eq!(bindings["actions"][payouts::TOOL]["same_approver"], true, "{bindings}");
 }

@@ -95,7 +95,8 @@ impl Model {
     }
 
     fn definitions(&self, tools: &[Tool]) -> Vec<Value> {
-        Functions::new(tools, &self.toolbox.live, &Rules::default()).definitions
+        let live = &self.toolbox.live;
+        Functions::new(tools, live, &Rules::default().with_granted(live.clone())).definitions
     }
 
     /// An outage is no error: steps wait for its end.

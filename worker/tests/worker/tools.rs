@@ -6,6 +6,7 @@ use crate::chat::{Chat, RESULT, answers, assert_not_escalated, calls, configure_
 use crate::fixture::{Fixture, LONG_LEASE_S, assert_contains, build_folder};
 
 const CONFIG: &str = "--mcp-config=mcp.json";
+const ALL_TOOLS: &str = "--mcp-config=mcp.json --tool=*/*";
 const PAID: &str = r#"{"line": "paid"}"#;
 
 #[tokio::test]
@@ -147,7 +148,8 @@ async fn too_many_tools_stop_the_start_only_if_the_provider_refuses_them() {
     })
     .await;
     let options = format!("{} {CONFIG}", limited.options());
-    assert_contains(&fixture.once(&options).await.unwrap_err(), "134 tools; choose at most 128 with --tool");
+    let log = fixture.once(&format!("{options} --tool=*/*")).await.unwrap_err();
+    assert_contains(&log, "134 tools; choose at most 128 with --tool");
     fixture.once(&format!("{options} --tool=ledger/read")).await.unwrap();
     converse(&fixture, CONFIG, &[]).await;
 }
@@ -158,7 +160,7 @@ async fn a_tool_server_that_crashes_is_started_again_and_a_dead_one_stops_the_wo
     configure_ledger(&fixture, &json!({}));
     let run = fixture.start("job", "pay").await;
     let requests =
-        converse(&fixture, CONFIG, &[calls("ledger__stop", "{}"), calls("ledger__book", PAID), says(RESULT)]).await;
+        converse(&fixture, ALL_TOOLS, &[calls("ledger__stop", "{}"), calls("ledger__book", PAID), says(RESULT)]).await;
     assert_contains(requests[1].last_text(), "the call may have taken effect");
     assert_eq!(requests[2].last_text(), "paid\n");
     fixture.accepted(&run).await;
@@ -167,7 +169,7 @@ async fn a_tool_server_that_crashes_is_started_again_and_a_dead_one_stops_the_wo
     let chat = Chat::scripted(&[calls("ledger__stop", r#"{"forever": true}"#)]).await;
     // In the step, and then at the start.
     for _ in 0..2 {
-        let log = fixture.once(&format!("{} {CONFIG}", chat.options())).await.unwrap_err();
+        let log = fixture.once(&format!("{} {ALL_TOOLS}", chat.options())).await.unwrap_err();
         assert_contains(&log, "tool server ledger");
     }
     assert_not_escalated(&fixture, &run).await;
@@ -182,14 +184,14 @@ async fn a_busy_model_does_not_repeat_its_calls() {
     configure_ledger(&fixture, &json!({}));
     let run = fixture.start("job", "pay").await;
     let chat = Chat::scripted(&[calls("ledger__book", PAID), busy.clone(), says(RESULT)]).await;
-    let mut worker = fixture.worker(&format!("{} {CONFIG}", chat.options()));
+    let mut worker = fixture.worker(&format!("{} {ALL_TOOLS}", chat.options()));
     fixture.accepted(&run).await;
     worker.terminate().await.unwrap();
     assert_contains(chat.take_requests()[2].last_text(), "paid\n");
     assert_contains(&fixture.read("worker.log"), "Waiting for 5s");
 
     fixture.start("job", "pay").await;
-    converse(&fixture, CONFIG, &[calls("ledger__book", PAID), busy]).await;
+    converse(&fixture, ALL_TOOLS, &[calls("ledger__book", PAID), busy]).await;
     assert_contains(&fixture.read("worker.log"), "Already called: ledger");
 }
 

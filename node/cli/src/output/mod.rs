@@ -144,7 +144,7 @@ pub(crate) fn print_draft(draft: &Draft) {
 }
 
 pub(crate) fn print_draft_bindings(bindings: &BindingsOfDraft) {
-    let BindingsOfDraft { hash: _, changes, weaker, warnings, issues } = bindings;
+    let BindingsOfDraft { hash: _, changes, weaker, warnings, issues, text: _ } = bindings;
     println!("Its bindings are published with it:");
     for (kind, lines) in [("", changes), ("weaker: ", weaker), ("warning: ", warnings), ("issue: ", issues)] {
         for line in lines {

@@ -97,4 +97,7 @@ pub struct BindingsOfDraft {
     pub warnings: Vec<String>,
     /// The draft can be published only if there are none.
     pub issues: Vec<String>,
+    /// The file as it was imported, if it has issues.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub text: Option<String>,
 }

@@ -118,6 +118,7 @@ impl Operations {
         let present = PresentBindings::read(catalog, &caller.org, name)?;
         let Some(own) = bindings::of_draft(catalog, &caller.org, name)? else { return Ok((present.file, None)) };
         let hash = joint_hash(draft, &own, &present);
+        let text = Some(own.text.clone());
         match self.prove_draft_bindings(catalog, caller, draft.clone(), own).await {
             Ok(CheckedBindings { file, warnings, changes, weaker }) => {
                 let set = SetBindings {
@@ -129,11 +130,11 @@ impl Operations {
                 let mut effects = Applied::default();
                 self.add_consequences(catalog, caller, &present.file.bindings, &set, &mut effects).await?;
                 let warnings = [warnings, effects.consequences, effects.warnings].concat();
-                Ok((file, Some(BindingsOfDraft { hash, changes, weaker, warnings, issues: Vec::new() })))
+                Ok((file, Some(BindingsOfDraft { hash, changes, weaker, warnings, issues: Vec::new(), text: None })))
             }
             Err(OperationError::Refused(refusal)) if refusal.code != Code::Retry => {
                 let issues = [vec![refusal.message], refusal.issues].concat();
-                Ok((present.file, Some(BindingsOfDraft { hash, issues, ..BindingsOfDraft::default() })))
+                Ok((present.file, Some(BindingsOfDraft { hash, issues, text, ..BindingsOfDraft::default() })))
             }
             Err(error) => Err(error),
         }

@@ -150,8 +150,8 @@ impl Operations {
             present.file.bindings.rules.controls.first_version = read.bindings.rules.controls.first_version;
         }
         let latest = present.latest.as_ref().map_or((0, 0), |latest| (latest.number, latest.mapping));
-        let rules = &present.file.bindings.rules;
-        let depends_on_version = rules.controls.is_strict() || !rules.four_eyes.is_empty();
+        let bound = &present.file.bindings.rules;
+        let depends_on_version = bound.controls.is_strict() || !bound.four_eyes.is_empty();
         Ok(CatalogCommand::SetBindings(Box::new(SetBindings {
             org: caller.org.clone(),
             process: process.to_owned(),
