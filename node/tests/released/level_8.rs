@@ -75,6 +75,18 @@ fn add_success(bindings: &mut Value, paths: &BTreeSet<&str>) {
     }
 }
 
+/// Adds the agent to the senders of an event that only webhooks may send by now.
+pub async fn let_agent_send(client: &Client, process: &str, event: &str) {
+    let path = format!("/processes/{process}/bindings");
+    let mut bindings = client.get(&path).await;
+    if let Some(Value::Array(senders)) = bindings.pointer_mut(&format!("/events/{event}"))
+        && senders.iter().all(|sender| text(sender).starts_with("webhook:"))
+    {
+        senders.push(json!("agent:agent-1"));
+        assert_eq!(client.status("ops", "PUT", &path, &bindings.to_string()).await, 200);
+    }
+}
+
 pub async fn wait_for_raise(operator: &Client) {
     eventually(async || {
         let (_, report) = operator.command(&["process", "check-upgrade", "--json"]);

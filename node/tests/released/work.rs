@@ -100,6 +100,7 @@ async fn advance(client: &Client) -> Result<bool, String> {
     for run in list(&client.recorded["runs"]) {
         let view = client.ok("ops", "get_run", json!({ "runId": run })).await;
         if list(&view["steps"]).iter().any(|step| step["id"] == EVENT && step["state"] == "waiting") {
+            crate::level_8::let_agent_send(client, text(&view["run"]["process"]), EVENT).await;
             write(client, "agent", "send_event", json!({ "runId": run, "name": EVENT })).await;
             has_worked = true;
         } else if view["run"]["ended"].is_null() {
