@@ -15,9 +15,9 @@ use quorate_statemachine::shard::head::{Head, StepState};
 use serde_json::{Value, json};
 use todc_utils::{Action, History, Specification, WGLChecker};
 
-use crate::clients::access;
 use crate::clients::call::{Attempt, Requests, run_id};
 use crate::clients::processes::SHORT_LIVED;
+use crate::clients::{OPERATOR, access, payments};
 use crate::record::Run;
 
 #[derive(Clone, Debug)]
@@ -198,7 +198,11 @@ fn fitting_revisions(run: &Run, heads: &[Head], attempt: &Attempt) -> Option<Vec
             fitting(&|_| true)
         }
         // A restricted run is also unknown to those who may not read it.
-        (_, Err(error)) if error["code"] == "not_found" => (run.started.process != access::NAME).then(|| vec![0]),
+        (_, Err(error)) if error["code"] == "not_found" => {
+            let (process, caller) = (&run.started.process, attempt.call.caller.as_str());
+            let is_outsider = payments::is_process(process) && !payments::is_caller(caller) && caller != OPERATOR;
+            (process != access::NAME && !is_outsider).then(|| vec![0])
+        }
         (_, Err(error)) => match (error["issues"][0].as_str()?, step) {
             ("run_ended", _) => fitting(&|head| head.ended.is_some()),
             ("claimed_by_other" | "claimed_by_you", Some(step)) => fitting(&|head| head.steps[step].claim.is_some()),

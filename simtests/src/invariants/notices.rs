@@ -3,10 +3,10 @@
 use quorate_service::jobs::notices::QUIET_TIME;
 use serde_json::json;
 
-use crate::clients::access;
 use crate::clients::call::Call;
 use crate::clients::owner::publish_source;
 use crate::clients::processes::ROLE;
+use crate::clients::{access, payments};
 use crate::record::Run;
 use crate::world::{sleep_ms, world};
 
@@ -45,6 +45,7 @@ async fn wait_for_mail() {
             let (id, open) = (run.id.to_string(), run.head().steps.iter().filter(|step| step.item.is_some()).count());
             // Mail to a group names no restricted run.
             run.started.process != access::NAME
+                && !payments::is_process(&run.started.process)
                 && !run.started.test
                 && mailed.iter().filter(|link| link.contains(&id)).count() < open
         };
