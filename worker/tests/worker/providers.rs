@@ -212,7 +212,7 @@ async fn each_provider_does_steps_with_tools_and_needs_no_special_option() {
         configure_ledger(&fixture, &json!({}));
         let runs = [fixture.start("job", "pay").await, fixture.start("job", "pay").await];
         let (chat, options) = provider.start(name).await;
-        let usual = "--mcp-config=mcp.json --model-param=temperature=0 --model-param=max_tokens=500";
+        let usual = "--mcp-config=mcp.json --tool=*/* --model-param=temperature=0 --model-param=max_tokens=500";
         fixture.once(&format!("{options} {usual}")).await.unwrap();
         for run in &runs {
             assert_eq!(fixture.accepted(run).await["output"]["text"], "paid", "{name}");

@@ -144,6 +144,9 @@ async fn outsiders_find_no_trace_of_restricted_runs() {
     let unknown = probes.iter().map(Probe::route).filter(|route| !served.contains(route) && !route.contains("://"));
     faults.extend(unknown.map(|route| format!("{route}: is in probes.txt, but not served")));
 
+    // A sign-out ends the session with which the other probes are sent.
+    let (sign_out, probes): (Vec<_>, Vec<_>) =
+        probes.into_iter().partition(|probe| probe.route().contains("/sign-out"));
     let before = answers(&site, &probes, &values).await;
     let secrets = start_runs(&site, &mut values).await;
     let secret_in =
@@ -187,6 +190,7 @@ async fn outsiders_find_no_trace_of_restricted_runs() {
     let messages =
         site.messages().into_iter().filter(|(to, _)| !["kim@example.com", "ops@example.com"].contains(&to.as_str()));
     faults.extend(messages.filter_map(|(to, text)| Some(format!("a message to {to} {}", secret_in(&text)?))));
+    faults.extend(answers(&site, &sign_out, &values).await.iter().filter_map(|text| secret_in(text)));
     site.server.stop().await;
     assert!(faults.is_empty(), "{}", faults.join("\n"));
 }

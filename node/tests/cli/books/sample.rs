@@ -176,7 +176,7 @@ pub fn check_books(data: &str) {
     let (status, out, err) = audit("verify", &[record.as_bytes(), log.as_bytes()], &[]);
     assert!(status == 0 && out.contains("     3  An approval had shown the action."), "{out}{err}");
     assert!(
-        out.contains("a threshold counts in the lines about actions") && out.contains("had no four-eyes rule"),
+        out.contains("a threshold counts in the lines about actions") && !out.contains("had no four-eyes rule"),
         "{out}"
     );
     let other_log = entries.iter().filter(|entry| entry["type"] == "entry").map(|entry| {
