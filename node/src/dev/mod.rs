@@ -60,6 +60,7 @@ pub(crate) const ORGANIZATION: &str = "demo";
 ///   quorate token --agent my-agent
 #[derive(Args, Clone)]
 #[command(verbatim_doc_comment)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an option")]
 pub(crate) struct Dev {
     /// Folder for the data and dev.json
     #[arg(long, value_name = "DIR", default_value = DEFAULT_DATA, default_value_if("sample", "true", SAMPLE_DATA))]

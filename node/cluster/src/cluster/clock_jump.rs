@@ -31,7 +31,7 @@ pub(super) struct Jump {
 impl Jump {
     pub(super) fn counts(self) -> bool {
         let is_nearer = |time: &Timestamp| time.0.abs_diff(self.to.0) < time.0.abs_diff(self.from.0);
-        let others_have_followed = self.to > self.from && self.latest.filter(is_nearer).is_some();
+        let others_have_followed = self.to > self.from && self.latest.as_ref().is_some_and(is_nearer);
         if !self.was_agreed || others_have_followed {
             return true;
         }

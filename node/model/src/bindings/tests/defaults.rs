@@ -18,7 +18,7 @@ fn each_kind_of_call_closes_a_process() {
         assert!(written(calls).unwrap_err().contains("name the agents"), "{calls}");
         let file = written(&format!("{calls}\n{AGENTS}")).unwrap();
         let rules = &file.bindings.rules;
-        assert!(rules.access.readers.as_ref().is_some_and(|readers| readers.is_empty()) && rules.second_person);
+        assert!(rules.access.readers == Some([].into()) && rules.second_person);
         assert_eq!(written(&file.to_yaml()).as_ref(), Ok(&file));
     }
 }
