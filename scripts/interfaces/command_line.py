@@ -89,7 +89,8 @@ def setting_lines(binary: Path, file: Path, path: list[str]) -> Iterator[str]:
     yield name
     refused = re.search(r"invalid type: .*?, expected ([^;\n]+)", errors(0.5))
     expected = refused[1] if refused else "accepts a fraction"
-    if not path or expected.startswith("struct "):
+    # A section that can also be `none` names no type.
+    if not path or expected.startswith("struct ") or (not refused and offered(errors({"wrong_name": 0}))):
         answer = errors({"wrong_name": 0})
         for key in offered(answer):
             yield from setting_lines(binary, file, [*path, key])
