@@ -29,6 +29,7 @@ RULE: Json = {
     "proposed_in": "prepare",
     "made_in": "pay",
     "amount": {"at": "/amount", "currency": "/currency", "minor_units": True, "decimals": {"ISK": 2}},
+    "success": payouts.RULE["success"],
     "approvals": {"approval": {"above": {"EUR": 100}}, "director_ok": {"above": {"EUR": 1000}}},
     "require": {"/amount": {"at_most": {"EUR": 5000}}, "/country": {"not_equals": "XX"}},
     "ignore_case": ["/country"],
