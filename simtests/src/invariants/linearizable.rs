@@ -200,7 +200,9 @@ fn fitting_revisions(run: &Run, heads: &[Head], attempt: &Attempt) -> Option<Vec
         // A restricted run is also unknown to those who may not read it.
         (_, Err(error)) if error["code"] == "not_found" => {
             let (process, caller) = (&run.started.process, attempt.call.caller.as_str());
-            let is_outsider = payments::is_process(process) && !payments::is_caller(caller) && caller != OPERATOR;
+            let is_reader = [OPERATOR, payments::TREASURER, &run.started.by].contains(&caller)
+                || caller.starts_with(payments::PAYER);
+            let is_outsider = payments::is_process(process) && !is_reader;
             (process != access::NAME && !is_outsider).then(|| vec![0])
         }
         (_, Err(error)) => match (error["issues"][0].as_str()?, step) {
