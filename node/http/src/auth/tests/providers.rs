@@ -53,7 +53,7 @@ async fn check_assistant(server: &Authenticator, person: &Value, client: Value) 
     let assistant = caller(server, person, client).await.unwrap();
     assert!(assistant.acts_for().eq([&*mira.id]));
     assert_eq!((assistant.kind, assistant.id.clone()), (CallerKind::Agent, format!("assistant:{}", mira.id)));
-    assert!(assistant.person.is_none() && assistant.groups.is_empty() && !assistant.operator);
+    assert!(assistant.person.is_none() && assistant.groups.iter().eq(["g_assistants"]) && !assistant.operator);
     assert!(!server.scopes().is_empty());
 }
 
