@@ -133,9 +133,9 @@ async fn continues_where_it_stopped(sample: &Sample) {
 
     let server = start_dev(sample, &services, &[]);
     let clients: Vec<_> = sample.organizations().map(client).collect();
-    // A restored node has run this release since the real day of its restore, and the samples end after 2020.
+    // A restored or migrated node has run this release since the real day, and the samples end after 2020.
     let real_days = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() / 86_400 - 50 * 365;
-    let advance = json!({ "advance": format!("{}d", if start == Start::Restored { real_days } else { 1 }) });
+    let advance = json!({ "advance": format!("{real_days}d") });
     client("demo").send(&json!({ "method": "POST", "path": "/test/clock", "body": advance.to_string() })).await;
     level_8::wait_for_raise(&client("demo")).await;
     for (organization, client) in organizations.into_iter().zip(&clients) {
