@@ -154,7 +154,7 @@ impl Dispatcher {
                 bail!(problem);
             }
             match self.postponed.len() {
-                0 => log!("no step is ready"),
+                0 => log!("no step is ready for this agent"),
                 count => log!("no step is ready; steps that wait for a later attempt: {count}"),
             }
             return Ok(false);

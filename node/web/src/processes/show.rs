@@ -131,7 +131,7 @@ pub(super) async fn show(
         roles: role_groups.collect(),
         escalations: row.escalations.clone(),
         has_agents: process.steps.iter().any(|step| step.kind_name() == "agent"),
-        has_named_agents: !rules.access.agents.is_empty(),
+        has_named_agents: !rules.access.agents.is_empty() || rules.access.readers.is_some(),
         systems: process.systems.clone(),
         profiles: profiles.into_iter().map(words::profile).collect(),
         body: prose::body(&row.body, 3),

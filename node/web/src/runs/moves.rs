@@ -43,7 +43,7 @@ impl ActorBadge {
             (.., "agent" | "task" | "approve" | "finish") if step.state == "waiting" => {
                 Self::new("server", "A closed gate")
             }
-            (.., "agent") => Self::new("agent", "Any agent"),
+            (.., "agent") => Self::new("agent", "An agent"),
             (.., "wait_for") => Self::new("server", "An event"),
             _ => Self::new("server", "Time"),
         }

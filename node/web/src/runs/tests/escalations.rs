@@ -47,7 +47,7 @@ async fn an_operator_ends_a_claim_on_the_page_of_its_run() {
     }
     assert_in_order(
         &browser.show(Person, &path).await,
-        &["Any agent", "claim ended by", "It hangs", "Holder: agent-1"],
+        &["An agent", "claim ended by", "It hangs", "Holder: agent-1"],
     );
 }
 
