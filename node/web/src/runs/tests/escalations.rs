@@ -45,10 +45,7 @@ async fn an_operator_ends_a_claim_on_the_page_of_its_run() {
     for _ in 0..2 {
         assert_eq!(browser.send(Operator, &format!("{path}/end-claim"), Some(&form)).await.location, path);
     }
-    assert_in_order(
-        &browser.show(Person, &path).await,
-        &["An agent", "claim ended by", "It hangs", "Holder: agent-1"],
-    );
+    assert_in_order(&browser.show(Person, &path).await, &["An agent", "claim ended by", "It hangs", "Holder: agent-1"]);
 }
 
 #[tokio::test]
