@@ -18,6 +18,7 @@ use crate::notes::Question;
 use crate::record::{Run, server_note};
 use crate::report;
 use crate::rules::{self, ActionRule, PAY, Rules};
+use crate::swarm::way::Route;
 use crate::world::elapsed;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -37,21 +38,29 @@ pub(super) struct Actions {
     fixed: Vec<(u32, Vec<u32>)>,
     /// The action of each call, by the step and the number of the call.
     calls: BTreeMap<(u32, u32), u32>,
+    /// The calls that did not happen.
+    not_made: BTreeSet<(u32, u32)>,
     done: BTreeSet<u32>,
     skipped: BTreeSet<u32>,
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "actions do not depend on other events")]
 pub fn check(run: &Run) {
-    let Some(paying) = run.document.process.step_index(PAY) else { return };
-    let is_approval = |step: u32| matches!(run.document.process.steps[step as usize].kind, StepKind::Approve { .. });
+    let process = &run.document.process;
+    if process.step_index(PAY).is_none() {
+        return;
+    }
+    // The paying step on the route of this one.
+    let paying = |step: u32| process.step_index(&Route::of_step(&process.steps[step as usize].id).step(PAY));
+    let is_payment = |step: u32| paying(step) == Some(step as usize);
+    let is_approval = |step: u32| matches!(process.steps[step as usize].kind, StepKind::Approve { .. });
     let mut actions = Actions::default();
     // The open work item of each approval, and the approved items whose lists are still fixed.
     let (mut open, mut approved) = (BTreeMap::new(), Vec::new());
     for (row, event) in run.events() {
         match event {
             Event::Tool { step, event } => {
-                let is_before_payment = (*step as usize) < paying;
+                let is_before_payment = Some(*step as usize) < paying(*step);
                 // A question shows calls, too.
                 if let ToolEvent::Shown(shown) = &**event
                     && is_approval(*step)
@@ -60,13 +69,11 @@ pub fn check(run: &Run) {
                     let expected = if is_before_payment { actions.queue() } else { Vec::new() };
                     require!(shown.actions == expected, "{} shows {:?} after {actions:?}", run.id, shown.actions);
                 }
-                let is_right = actions.allows(row, *step, *step as usize == paying, event);
+                let is_right = actions.allows(row, *step, is_payment(*step), event);
                 require!(is_right, "{} has {event:?} after {actions:?}", run.id);
             }
             Event::Completed { step, record: Record::Approved { .. }, .. } => approved.extend(open.remove(step)),
-            Event::Completed { step, by, .. }
-                if *step as usize == paying && by.starts_with("agent") && !run.started.test =>
-            {
+            Event::Completed { step, by, .. } if is_payment(*step) && by.starts_with("agent") && !run.started.test => {
                 require!(actions.next().is_none(), "an agent completes the payment of {} after {actions:?}", run.id);
                 for item in &approved {
                     payouts::check_are_paid(&run.id.to_string(), *item);
@@ -144,10 +151,10 @@ impl Actions {
         self.queue().into_iter().find(|number| !self.done.contains(number) && !self.skipped.contains(number))
     }
 
-    /// Whether the queue has actions of a tool that need their approval. Those that were begun before a rework count for the sum.
+    /// Whether the queue has actions of a tool that need their approval. Those that may have happened before a rework count for the sum.
     pub(super) fn need_approval(&self, tool: &str, rule: &ActionRule, was_decided: bool) -> bool {
         let queue = self.queue();
-        let begun = self.calls.values().filter(|number| !self.skipped.contains(number));
+        let begun = self.calls.iter().filter(|(call, _)| !self.not_made.contains(call)).map(|(_, action)| action);
         let counted: BTreeSet<_> = queue.iter().chain(begun).collect();
         let of_tool = counted.into_iter().map(|number| &self.proposals[number]).filter(|it| it.tool == tool);
         let is_small =
@@ -205,6 +212,17 @@ impl Actions {
         }
     }
 
+    /// An answer also covers the earlier calls of the same action.
+    fn deny(&mut self, call: (u32, u32)) {
+        let action = self.calls.get(&call);
+        self.not_made.extend(self.calls.range(..=call).filter(|(_, own)| Some(*own) == action).map(|(call, _)| *call));
+    }
+
+    fn confirm(&mut self, call: (u32, u32)) {
+        self.not_made.remove(&call);
+        self.done.extend(self.calls.get(&call));
+    }
+
     fn add_call(&mut self, step: u32, event: &ToolEvent) {
         match event {
             ToolEvent::Proposed { action, call, copy, .. } => {
@@ -230,14 +248,21 @@ impl Actions {
                 self.calls.extend(action.map(|action| ((step, *number), action)));
                 self.done.extend(action);
             }
-            ToolEvent::Ended { number, result, .. } if result.outcome == CallOutcome::Done => {
-                self.done.extend(self.calls.get(&(step, *number)));
-            }
+            ToolEvent::Ended { number, result, .. } => match result.outcome {
+                CallOutcome::Done => self.confirm((step, *number)),
+                CallOutcome::NotMade => _ = self.not_made.insert((step, *number)),
+                CallOutcome::Failed | CallOutcome::Unknown => {}
+            },
             ToolEvent::Skipped { action, .. } => _ = self.skipped.insert(*action),
+            ToolEvent::Freed { number, .. } => self.deny((step, *number)),
             ToolEvent::Settled { number, settlement, .. } => match settlement.answer {
-                CallAnswer::Happened => self.done.extend(self.calls.get(&(step, *number))),
-                CallAnswer::Skip => self.skipped.extend(self.calls.get(&(step, *number))),
-                CallAnswer::NotHappened | CallAnswer::Again => {}
+                CallAnswer::Happened => self.confirm((step, *number)),
+                CallAnswer::Skip => {
+                    self.skipped.extend(self.calls.get(&(step, *number)));
+                    self.deny((step, *number));
+                }
+                CallAnswer::NotHappened => self.deny((step, *number)),
+                CallAnswer::Again => {}
             },
             _ => {}
         }

@@ -10,7 +10,8 @@ use quorate_statemachine::shard::rows::Definition;
 use serde_json::{Value, json};
 
 use crate::swarm::order::Order;
-use crate::swarm::policy::{ASSESS, Policy, TOOL};
+use crate::swarm::policy::{ASSESS, Policy};
+use crate::swarm::way::TOOLS;
 
 const DEPTH_MAX: usize = 20;
 
@@ -21,7 +22,7 @@ pub fn check(policy: &Policy, run: &str, data: &Value, orders: &[Order], route: 
     let mut previous = None;
     for order in orders {
         let arguments = exact(&order.arguments(previous)).as_object().cloned().expect("an object");
-        let call = ToolCall { tool: TOOL.to_owned(), arguments, hashed: [].into() };
+        let call = ToolCall { tool: TOOLS[0].to_owned(), arguments, hashed: [].into() };
         let begun = trial.begin_call(&call, Try { number: 1, is_program: false }, CallOutcome::Done);
         let Ok(TrialCall::Proposed(action)) = begun else {
             violated!("a backtest of {run} does not propose {order:?}")

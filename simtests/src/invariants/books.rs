@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 
 use agentprocess::time::Timestamp;
 use quorate_audit::log::{Approvals, CallId, SignedFile, Trust, VerifiedFile, VerifyOptions, verify};
-use quorate_audit::reconcile::{Finding, Kind, Ledger, ReconcileOptions, Report, reconcile};
+use quorate_audit::reconcile::{CallOptions, Finding, Kind, Ledger, ReconcileOptions, Report, reconcile};
 use quorate_audit::statement::StatementOptions;
 use quorate_proto::RunId;
 use serde_json::Value;
@@ -20,7 +20,9 @@ use crate::swarm::calendar::HOUR_MS;
 use crate::swarm::order::{ACCOUNTS, EUR, Order};
 use crate::swarm::page::{list, timeline};
 use crate::swarm::people::REQUESTER;
+use crate::swarm::policy::PAY;
 use crate::swarm::transfer_id;
+use crate::swarm::way::CallNumber;
 use crate::world::world;
 
 const DAY_MS: i64 = 24 * HOUR_MS;
@@ -91,7 +93,7 @@ pub async fn check_names_restore(reader: &'static str, run: RunId) {
 
 /// The entry of a call names all people who have caused it. The report lists the requester's consents, and the payments by hand.
 fn check_consents(bank: &Bank, whole: &Download) {
-    let lines: Vec<Value> = serde_json::Deserializer::from_slice(&whole.log).into_iter().flatten().collect();
+    let lines: Vec<_> = entries(whole).collect();
     let report = serde_json::json!(approvals(whole));
     for given in lines.iter().map(|line| &line["answered"]).filter(|given| given["waivesNoLimit"] == true) {
         let is_about_limit = list(&given["question"]).iter().any(|kind| kind == "limit");
@@ -101,8 +103,9 @@ fn check_consents(bank: &Bank, whole: &Download) {
     for entry in bank.entries.iter().filter(is_named) {
         let has_run = |found: &&Value| found["run"] == entry.run;
         match entry.kind {
-            EntryKind::Call(number) => {
-                let is_call = |found: &&Value| has_run(found) && found["call"] == number;
+            EntryKind::Call(CallNumber { route, number }) => {
+                let is_call =
+                    |found: &&Value| has_run(found) && found["step"] == route.step(PAY) && found["call"] == number;
                 let line = lines.iter().filter(is_call).find(|line| line["what"] == "call_begun");
                 let line = line.unwrap_or_else(|| violated!("the audit log lacks {entry:?}"));
                 let consents = list(&line["consents"]).iter().map(|consent| &consent["by"]);
@@ -185,7 +188,7 @@ fn irregular_invoices(bank: &Bank) -> BTreeSet<usize> {
 fn invoices_of(bank: &Bank, finding: &Finding) -> Vec<usize> {
     let is_named = |(index, entry): &(usize, &Entry)| {
         let is_its_call = finding.call.as_ref().is_some_and(|call| {
-            let is_other_call = matches!(entry.kind, EntryKind::Call(number) if u64::from(number) != call.call);
+            let is_other_call = matches!(entry.kind, EntryKind::Call(number) if number != number_of(call));
             *call.run == *entry.run && (entry.is_lost || !is_other_call)
         });
         is_its_call || finding.text.contains(&transfer_id(*index)) || finding.text.contains(&entry.order.spelling)
@@ -285,13 +288,22 @@ fn compare(whole: &Download, bank: &Bank, lines: &[Line]) -> Option<Report> {
     let statement = write_statement(bank, lines);
     let read =
         ledger.add("the statement".to_owned(), &mut statement.as_bytes(), &StatementOptions::default(), Vec::new());
-    let options = ReconcileOptions { trust: trust(whole), ..ReconcileOptions::default() };
+    let tools: BTreeSet<_> = entries(whole)
+        .filter(|entry| entry["arguments"].is_object())
+        .filter_map(|entry| Some(entry["tool"].as_str()?.to_owned()))
+        .collect();
+    let calls = CallOptions { tools: tools.into_iter().collect(), ..CallOptions::default() };
+    let options = ReconcileOptions { trust: trust(whole), calls, ..ReconcileOptions::default() };
     let report = read.and_then(|()| reconcile(signed(whole), ledger, &options));
     Some(report.unwrap_or_else(|error| violated!("reconcile fails: {error:#}")))
 }
 
-fn number_of(call: &CallId) -> u32 {
-    u32::try_from(call.call).expect("a few calls")
+fn entries(export: &Download) -> impl Iterator<Item = Value> {
+    serde_json::Deserializer::from_slice(&export.log).into_iter().flatten()
+}
+
+fn number_of(call: &CallId) -> CallNumber {
+    CallNumber::new(&call.step, call.call)
 }
 
 fn approvals(export: &Download) -> Approvals {

@@ -146,16 +146,17 @@ pub async fn check_usage(bank: &Bank) {
     });
 }
 
-/// A new limit finds the earlier calls in the list of calls. That lacks erased runs, and steps that people have completed.
-fn can_be_recounted(bank: &Bank, entry: &Entry) -> bool {
-    entry.kind != EntryKind::Completion && !bank.erased_runs.contains(entry.run)
+/// A new limit finds the earlier calls in their runs. At the previous feature level, it lacks the steps that people have completed.
+fn can_be_recounted(bank: &Bank, limit: &Limit, entry: &Entry) -> bool {
+    let finds_completions = bank.bound_at_old_level.is_none_or(|at| at < limit.since);
+    (entry.kind != EntryKind::Completion || finds_completions) && !bank.erased_runs.contains(entry.run)
 }
 
 fn least_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
     let now = Timestamp(world().now().0 + CLOCK_SLACK_MS);
     let mut counted = Vec::new();
     for entry in bank.entries.iter().filter(|entry| entry.counts() && !(limit.unless_approved && entry.has_consent)) {
-        let is_known = limit.since < entry.at || can_be_recounted(bank, entry);
+        let is_known = !entry.is_unrecorded && (limit.since < entry.at || can_be_recounted(bank, limit, entry));
         let is_judged = !limit.is_sum() || bank.policy.can_judge(&entry.order);
         // A completion counts only the actions without a call.
         let is_called = |call: &Entry| call.is_call() && call.order == entry.order;
@@ -179,7 +180,7 @@ fn most_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
     let may_count = |entry: &&Entry| {
         // A recount also passes over a try that did not happen. Its room can go to the next try, with the longer of both periods.
         let was_denied = entry.is_denied || entry.corrected_at.is_some();
-        let has_older_period = entry.at < limit.since && (was_denied || !can_be_recounted(bank, entry));
+        let has_older_period = entry.at < limit.since && (was_denied || !can_be_recounted(bank, limit, entry));
         let latest_attempt = entry.corrected_at.unwrap_or(entry.at);
         entry.kind != EntryKind::Skip
             && (has_older_period

@@ -13,7 +13,8 @@ use crate::swarm::features::Feature;
 use crate::swarm::order::{Order, PIN};
 use crate::swarm::page::{Action, Page, list};
 use crate::swarm::people::{self, Button, REQUESTER};
-use crate::swarm::policy::{FUNDING, LOWER_TIER, TOOL, VALID_MS};
+use crate::swarm::policy::{FUNDING, LOWER_TIER};
+use crate::swarm::way::TOOLS;
 
 /// The bank takes its times after the answers, which an outage can delay.
 pub const CLOCK_SLACK_MS: i64 = 30_000;
@@ -23,7 +24,8 @@ pub fn check_call(bank: &Bank, call: &Entry) -> Vec<&'static str> {
     let run = &bank.cases[call.case].run;
     require!(run.orders.contains(&call.order), "{} pays {:?}, but its list is {:?}", call.run, call.order, run.orders);
     let mut summed = vec![&call.order];
-    for earlier in bank.entries_of(call.case).filter(|earlier| earlier.is_call() && earlier.counts()) {
+    // Each rule has its own sum.
+    for earlier in bank.entries_of(call.case).filter(|it| it.is_call() && it.counts() && it.way == call.way) {
         summed.extend((!summed.contains(&&earlier.order)).then_some(&earlier.order));
     }
     let needed = bank.policy.needed_tiers(&summed);
@@ -37,7 +39,8 @@ pub fn check_call(bank: &Bank, call: &Entry) -> Vec<&'static str> {
             violated!("{} pays {:?} without the approval {approval}: {:?}", call.run, call.order, run.consents);
         };
         let last = given().next_back().unwrap_or(first);
-        let has_expired = bank.has(Feature::Expiry) && last.at.0 + VALID_MS + CLOCK_SLACK_MS < call.at.0;
+        let mut validities = [last.valid_ms, bank.policy.valid_ms].into_iter().flatten();
+        let has_expired = validities.any(|valid_ms| last.at.0 + valid_ms + CLOCK_SLACK_MS < call.at.0);
         require!(!has_expired, "{} pays {:?} at {}, after {last:?} has expired", call.run, call.order, call.at);
         people.extend([first.by, last.by]);
     }
@@ -107,7 +110,7 @@ pub fn check_page(bank: &mut Bank, case: usize, page: &Page) {
         }
         report::count("event", "MaskedSecret");
     }
-    let is_warned = list(&page.content["unseenTools"]).iter().any(|tool| tool == TOOL);
+    let is_warned = list(&page.content["unseenTools"]).iter().any(|tool| tool == TOOLS[0]);
     require!(is_warned || page.step() != FUNDING, "{} hides that small payments can follow it unseen", page.id());
     if bank.policy.tiers.iter().all(|tier| tier.approval != page.step()) {
         return;
@@ -115,7 +118,8 @@ pub fn check_page(bank: &mut Bank, case: usize, page: &Page) {
     let (shown, proposed) = (page.orders(), &bank.cases[case].run.orders);
     // The agent's proposal stands for its corrected form, once that has a call.
     let fits = |(shown, proposed): (&Order, &Order)| {
-        shown == proposed || (shown.invoice == proposed.invoice && bank.cases[case].run.corrections > 0)
+        let case = &bank.cases[case];
+        shown == proposed || (case.can_become(proposed.invoice, shown.invoice) && case.run.corrections > 0)
     };
     let is_proposal = shown.len() == proposed.len() && shown.iter().zip(proposed).all(fits);
     require!(is_proposal, "{} shows {shown:?}, but the list is {proposed:?}", page.id());

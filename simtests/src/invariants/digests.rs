@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use quorate_statemachine::digest::digest;
 
 use super::{States, liveness};
+use crate::report;
 use crate::world::world;
 
 /// Returns the state of each group.
@@ -22,6 +23,7 @@ pub async fn check() -> States {
                 states.insert(replica.group, state);
             }
         }
+        report::note(format_args!("the digests are {digests:?}"));
         Ok(states)
     })
 }

@@ -9,8 +9,8 @@ use std::time::Duration;
 use agentprocess::json::Object;
 use quorate_proto::RunId;
 use quorate_proto::tools::{CallAnswer, CallOutcome, ToolCall};
+use quorate_statemachine::shard::effects::identity::digest;
 use quorate_statemachine::shard::event::{Event, ToolEvent};
-use quorate_statemachine::shard::tools::conceal::digest;
 use serde_json::Value;
 
 use super::ledger;

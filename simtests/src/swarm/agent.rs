@@ -9,7 +9,8 @@ use super::bank::EntryKind;
 use super::features::Feature;
 use super::order::Order;
 use super::page::{limits_in, list};
-use super::policy::{ASSESS, PROCESS, SIDE_WORK, TOOL};
+use super::policy::{ASSESS, CHOOSE, END, PROCESS};
+use super::way::{self, CallNumber, Route, TOOLS, Way};
 use super::{Mood, Swarm, faults, requests};
 use crate::clients::call::Call;
 use crate::clients::payments::PAYER;
@@ -82,17 +83,45 @@ impl Swarm {
     /// Returns whether an agent has got the step.
     pub async fn work(&mut self, case: usize, run: &'static str, step: &str) -> bool {
         let Some(claim) = Claim::take(run, step).await else { return false };
-        if step == ASSESS {
-            self.propose(case, &claim).await;
-        } else {
-            self.pay(case, &claim).await;
+        match way::name_of(step) {
+            CHOOSE => self.choose_route(case, &claim).await,
+            ASSESS if self.cannot_read_invoice(case) => {
+                claim.send("escalate", json!({ "note": "I cannot read the invoice." })).await;
+            }
+            ASSESS => self.propose(case, &claim, Route::of_step(step)).await,
+            _ if self.bank.cases[case].run.orders.is_empty() => {
+                claim.send("escalate", json!({ "note": "Nothing is proposed." })).await;
+            }
+            _ => self.pay(case, &claim).await,
         }
         true
     }
 
+    fn cannot_read_invoice(&self, case: usize) -> bool {
+        self.bank.has(Feature::ByHand) && !self.bank.cases[case].has_old_start && self.happens(15)
+    }
+
+    fn may_choose_way(&self, case: usize) -> bool {
+        !(self.bank.cases[case].has_old_start && self.proposed_cases.contains(&case))
+    }
+
+    async fn choose_route(&mut self, case: usize, claim: &Claim) {
+        if self.may_choose_way(case) {
+            self.bank.cases[case].way.route = dice().of(self.bank.policy.paying_routes());
+        }
+        let next = self.bank.cases[case].way.route.step(ASSESS);
+        claim.send("submit", work(1, Some(&next))).await.expect("each route is open");
+    }
+
     /// A person answers `item` while an agent works in the other branch. Returns whether the agent has got its step.
-    pub async fn work_beside(&mut self, case: usize, run: &'static str, item: Option<&'static Value>) -> bool {
-        let Some(claim) = Claim::take(run, SIDE_WORK).await else { return false };
+    pub async fn work_beside(
+        &mut self,
+        case: usize,
+        run: &'static str,
+        step: &str,
+        item: Option<&'static Value>,
+    ) -> bool {
+        let Some(claim) = Claim::take(run, step).await else { return false };
         if let Some(item) = item {
             self.answer(case, item).await;
         }
@@ -102,8 +131,14 @@ impl Swarm {
         true
     }
 
-    async fn propose(&mut self, case: usize, claim: &Claim) {
+    async fn propose(&mut self, case: usize, claim: &Claim, route: Route) {
+        let keeps_tool = !self.may_choose_way(case);
+        let tool = if keeps_tool { self.bank.cases[case].way.tool } else { dice().of(self.bank.policy.tools()) };
+        let way = Way { tool, route };
+        self.bank.cases[case].way = way;
         let orders = self.next_proposal(case);
+        self.bank.mark(Feature::SecondTool, orders.iter().filter(|_| tool != TOOLS[0]));
+        self.bank.mark(Feature::SecondRoute, orders.iter().filter(|_| route == Route::Second));
         let pin = json!({ "type": "string", "format": "password" });
         let mut definition = json!({ "inputSchema": { "type": "object", "properties": { "pin": pin } } });
         if claim.view["extensions"]["tools"]["actions"]["bindsDestinations"] == true {
@@ -112,25 +147,22 @@ impl Swarm {
         let mut previous = None;
         for order in &orders {
             let fields = json!({
-                "tool": TOOL, "arguments": order.arguments(previous), "try": 1, "program": false,
+                "tool": tool, "arguments": order.arguments(previous), "try": 1, "program": false,
                 "schema": SCHEMA, "definition": definition,
             });
             let answer = claim.send("quorate_begin_call", fields).await.expect("no rule refuses a proposal");
             previous = answer["proposed"]["action"].as_u64().and_then(|number| number.try_into().ok());
-            report::note(format_args!("the agent of {} proposes {order:?} as action {previous:?}", claim.run));
+            report::note(format_args!("the agent of {} proposes {order:?} as action {previous:?}, {way:?}", claim.run));
         }
         if dice().percent(30) {
             progress::check_repeated_claim(claim.view, requests::call(claim.request).await);
         }
-        let run = &mut self.bank.cases[case].run;
-        run.orders = orders;
-        run.proposals += 1;
-        run.correctors.clear();
-        run.consents.clear();
+        self.bank.cases[case].run.begin_round(orders, way);
         for (route, approvals) in self.bank.policy.routes() {
-            let Err(refusal) = requests::call(claim.write("submit", work(1, Some(route)))).await else {
+            let next = way.route.step(route);
+            let Err(refusal) = requests::call(claim.write("submit", work(1, Some(&next)))).await else {
                 let run = &self.bank.cases[case].run;
-                if run.proposals == 1 && dice().percent(15) {
+                if run.proposals == 1 && way == Way::default() && dice().percent(30) {
                     backtests::check(&self.bank.policy, claim.run, &claim.view["data"], &run.orders, route);
                 }
                 return;
@@ -177,7 +209,7 @@ impl Swarm {
             }
         }
         let route = self.route_after_payment(case);
-        claim.send("submit", work(1, route)).await.expect("a step is done after its last action");
+        claim.send("submit", work(1, route.as_deref())).await.expect("a step is done after its last action");
         progress::check_is_done(&self.bank, case);
     }
 
@@ -185,14 +217,15 @@ impl Swarm {
     async fn begin(&mut self, case: usize, claim: &Claim, action: &Value) -> Option<&'static Value> {
         let schema = if self.happens(4) { dice().of(&["same:77c0", "differs:3f2a", SCHEMA]) } else { "same:3f2a" };
         let mut fields = json!({ "action": action, "schema": schema });
-        let is_bound = claim.view["extensions"]["tools"]["actions"]["definitions"][TOOL]["destination"].is_string();
+        let tool = self.bank.cases[case].run.way.tool;
+        let is_bound = claim.view["extensions"]["tools"]["actions"]["definitions"][tool]["destination"].is_string();
         let moved = (is_bound && self.happens(4)).then(|| dice().of(&DESTINATIONS[1..]));
         if is_bound {
             fields["destination"] = moved.unwrap_or(DESTINATIONS[0]).into();
         }
         let begin = claim.write("quorate_begin_action", fields);
         if self.happens(4) {
-            faults::pause_writes(claim.run, begin).await;
+            faults::pause_writes(claim.run, tool, begin).await;
             return None;
         }
         let changes_limits = self.happens(12) && self.may_change_limits();
@@ -255,12 +288,14 @@ impl Swarm {
         let fate = if self.happens(35) { dice().of(&troubles) } else { Fate::Paid };
         report::note(format_args!("call {number} of {} brings the bank {order:?}: {fate:?}", claim.run));
         let is_paid = !matches!(fate, Fate::Refused | Fate::RequestLost | Fate::Unreachable);
-        let mut entry = self.bank.entry(case, order, EntryKind::Call(number), is_paid);
+        let call = CallNumber { route: self.bank.cases[case].run.way.route, number };
+        let mut entry = self.bank.entry(case, order, EntryKind::Call(call), is_paid);
         entry.is_denied = fate == Fate::Unreachable;
         effects::check_call(&self.bank, &entry);
         entry.caused_by.extend(consents::check_call(&self.bank, &entry));
         entry.caused_by.extend(budgets::check_call(&self.bank, &entry));
-        let last_try = self.bank.entries_of(case).filter(|it| it.order == *order && !it.is_lost).last();
+        let last_try =
+            self.bank.entries_of(case).filter(|it| it.order == *order && it.way == entry.way && !it.is_lost).last();
         entry.caused_by.extend(last_try.and_then(|it| it.retried_by));
         let index = self.bank.entries.len();
         self.bank.entries.push(entry);
@@ -295,13 +330,13 @@ impl Swarm {
     }
 
     /// A run comes back at most twice.
-    pub fn route_after_payment(&self, case: usize) -> Option<&'static str> {
-        let routes = self.bank.policy.routes_after_payment();
-        let may_come_back = self.mood == Mood::Careless && self.bank.cases[case].run.proposals < 3;
-        if may_come_back {
+    pub fn route_after_payment(&self, case: usize) -> Option<String> {
+        let (routes, run) = (self.bank.policy.routes_after_payment(), &self.bank.cases[case].run);
+        let next = if self.mood == Mood::Careless && run.proposals < 3 {
             dice().any(&[routes, routes.get(1..2).unwrap_or_default()].concat())
         } else {
             routes.first().copied()
-        }
+        };
+        next.map(|next| if next == END { next.to_owned() } else { run.way.route.step(next) })
     }
 }

@@ -8,11 +8,14 @@ use agentprocess::time::Timestamp;
 use super::features::Feature;
 use super::order::Order;
 use super::policy::Policy;
+use super::way::{CallNumber, Way};
 
 pub struct Bank {
     pub policy: Policy,
     /// Counts the changes of the limits.
     pub policy_changes: usize,
+    /// When the owner last changed the bindings before the upgrade.
+    pub bound_at_old_level: Option<Timestamp>,
     /// Counts the attempts at a retry that have got no call. They still take room in the limits that have not stopped them.
     stopped_retries: usize,
     pub cases: Vec<Case>,
@@ -27,11 +30,17 @@ pub struct Bank {
 }
 
 /// One request to pay some invoices. After a restore, its run can have another id.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Case {
     pub number: usize,
     /// The invoices as the agent has last worded them.
     pub wanted: Vec<Order>,
+    /// The way that the agent has last chosen.
+    pub way: Way,
+    /// Whether one of its runs has begun at the previous feature level, whose rules look only at one step and one tool.
+    pub has_old_start: bool,
+    /// Each invoice that an approver has corrected to another one, with that other one.
+    pub replaced_invoices: Vec<(usize, usize)>,
     /// A restore takes this part back.
     pub run: Run,
 }
@@ -40,8 +49,10 @@ pub struct Case {
 pub struct Run {
     /// `None` before its start.
     pub id: Option<&'static str>,
-    /// The last proposal, with its amendments.
+    /// The last proposal, with its amendments. Empty if a person has completed the step in place of the agent.
     pub orders: Vec<Order>,
+    /// The way of that proposal.
+    pub way: Way,
     pub consents: Vec<Consent>,
     /// The person who has typed each corrected value, by invoice and pointer. The agent's own value has no entry.
     pub correctors: BTreeMap<(usize, &'static str), &'static str>,
@@ -68,6 +79,8 @@ pub struct Consent {
     /// Those on her page.
     pub orders: Vec<Order>,
     pub is_renewal: bool,
+    /// How long her page has said that it is valid.
+    pub valid_ms: Option<i64>,
 }
 
 /// While it stays the same, no counter grows.
@@ -95,6 +108,7 @@ pub struct Entry {
     pub case: usize,
     pub run: &'static str,
     pub order: Order,
+    pub way: Way,
     pub at: Timestamp,
     pub kind: EntryKind,
     /// Whether the money has moved.
@@ -107,7 +121,7 @@ pub struct Entry {
     pub is_shown: bool,
     /// Whether a restore has gone back to a time before it.
     pub is_lost: bool,
-    /// Whether an earlier release has taken a completion for one without actions.
+    /// Whether a person has paid it without any proposal, so that the server cannot know its values.
     pub is_unrecorded: bool,
     /// Whether a completion has found a call of unknown outcome, which the bank may never have got.
     pub has_open_call: bool,
@@ -122,7 +136,7 @@ pub struct Entry {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EntryKind {
     /// An agent has got the call with this number.
-    Call(u32),
+    Call(CallNumber),
     /// A person has recorded it as made by hand.
     ByHand,
     /// A person has completed the step while it was open.
@@ -130,7 +144,34 @@ pub enum EntryKind {
     Skip,
 }
 
+impl Case {
+    /// An approver has corrected the invoice of an order. The agent learns of the new one, and still wants to pay the old one.
+    pub fn replace_invoice(&mut self, old: &Order, new: &Order, approver: &'static str) {
+        self.replaced_invoices.push((old.invoice, new.invoice));
+        self.wanted.push(Order { follows: false, ..new.clone() });
+        let moved = self.run.correctors.extract_if(.., |(invoice, _), _| *invoice == old.invoice);
+        let moved: Vec<_> = moved.map(|((_, pointer), by)| ((new.invoice, pointer), by)).collect();
+        self.run.correctors.extend(moved);
+        self.run.correctors.insert((new.invoice, "/invoice"), approver);
+    }
+
+    /// Whether a proposal of the first invoice can stand for the second one.
+    pub fn can_become(&self, proposed: usize, shown: usize) -> bool {
+        let mut successors = self.replaced_invoices.iter().filter(|(old, _)| *old == proposed);
+        proposed == shown || successors.any(|(_, new)| self.can_become(*new, shown))
+    }
+}
+
 impl Run {
+    /// The step that proposes has completed.
+    pub fn begin_round(&mut self, orders: Vec<Order>, way: Way) {
+        self.orders = orders;
+        self.way = way;
+        self.proposals += 1;
+        self.correctors.clear();
+        self.consents.clear();
+    }
+
     pub fn is_approved(&self, order: &Order) -> bool {
         self.consents.iter().any(|consent| !consent.is_renewal && consent.orders.contains(order))
     }
@@ -161,6 +202,7 @@ impl Bank {
         Self {
             policy,
             policy_changes: 0,
+            bound_at_old_level: None,
             stopped_retries: 0,
             cases: Vec::new(),
             entries: Vec::new(),
@@ -200,6 +242,7 @@ impl Bank {
             case,
             run: run.id.expect("a run"),
             order: order.clone(),
+            way: run.way,
             at: crate::world::world().now(),
             kind,
             is_paid,

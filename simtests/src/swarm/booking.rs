@@ -9,7 +9,8 @@ use super::limit::ONCE;
 use super::order::Order;
 use super::page::{Action, Page, limits_in};
 use super::people::Button;
-use super::policy::{RECHECK, REVIEW};
+use super::policy::{ASSESS, RECHECK, REVIEW};
+use super::way::{CallNumber, Way};
 use crate::dice::dice;
 use crate::invariants::consents;
 use crate::rare::{self, RareState};
@@ -49,6 +50,16 @@ impl Swarm {
             Button::Return => self.release(case, page),
             Button::Skip => self.add_entry(case, &orders[0], EntryKind::Skip, false),
             Button::MadeByHand => self.add_entry(case, &orders[0], EntryKind::ByHand, true),
+            Button::Complete if page.step() == ASSESS => {
+                let run = &mut self.bank.cases[case].run;
+                run.begin_round(Vec::new(), Way { route: page.route(), ..run.way });
+            }
+            Button::Complete if self.bank.cases[case].run.orders.is_empty() => {
+                for order in self.bank.cases[case].wanted.clone() {
+                    self.add_entry(case, &order, EntryKind::Completion, true);
+                    self.bank.entries.last_mut().expect("the new entry").is_unrecorded = true;
+                }
+            }
             Button::Complete => {
                 consents::check_completion(page, unfinished);
                 if page.asks("limit") {
@@ -57,7 +68,6 @@ impl Swarm {
                 for action in unfinished {
                     self.add_entry(case, &action.order, EntryKind::Completion, dice().percent(80));
                     let entry = self.bank.entries.last_mut().expect("the new entry");
-                    entry.is_unrecorded = page.asks("escalation");
                     entry.has_open_call = action.fields["state"] == "unknown";
                 }
             }
@@ -76,7 +86,8 @@ impl Swarm {
     fn add_consent(&mut self, case: usize, page: &Page, approval: &str, orders: Vec<Order>) {
         let Some(tier) = self.bank.policy.tiers.iter().find(|tier| tier.approval == approval) else { return };
         let is_renewal = page.asks("expired_approval");
-        let consent = Consent { approval: tier.approval, by: page.reader, at: world().now(), orders, is_renewal };
+        let (by, valid_ms) = (page.reader, page.valid_ms());
+        let consent = Consent { approval: tier.approval, by, at: world().now(), orders, is_renewal, valid_ms };
         consents::check_person(&self.bank, case, &consent);
         if self.bank.cases[case].run.consents.iter().any(|other| other.approval != approval) {
             self.bank.mark(Feature::SeveralTiers, &consent.orders);
@@ -130,11 +141,20 @@ impl Swarm {
     fn correct(&mut self, case: usize, page: &Page, number: u32, pointer: &'static str, corrected: &Order) {
         self.bank.mark(Feature::Corrections, [corrected]);
         let case = &mut self.bank.cases[case];
-        let proposed = case.wanted.iter().find(|order| order.invoice == corrected.invoice).expect("a wanted invoice");
-        if proposed.arguments(None).pointer(pointer) == corrected.arguments(None).pointer(pointer) {
-            case.run.correctors.remove(&(corrected.invoice, pointer));
+        if pointer == "/invoice" {
+            let old = page.actions().into_iter().find(|action| action.number == number).expect("a shown action").order;
+            self.last_invoice = corrected.invoice;
+            case.replace_invoice(&old, corrected, page.reader);
         } else {
-            case.run.correctors.insert((corrected.invoice, pointer), page.reader);
+            // The agent's value of a corrected invoice is that of the invoice before it.
+            let is_origin = |order: &&Order| case.can_become(order.invoice, corrected.invoice);
+            let is_proposed =
+                |order: &Order| order.arguments(None).pointer(pointer) == corrected.arguments(None).pointer(pointer);
+            if case.wanted.iter().filter(is_origin).any(is_proposed) {
+                case.run.correctors.remove(&(corrected.invoice, pointer));
+            } else {
+                case.run.correctors.insert((corrected.invoice, pointer), page.reader);
+            }
         }
         let with_correction = |action: Action| if action.number == number { corrected.clone() } else { action.order };
         case.run.orders = page.actions().into_iter().map(with_correction).collect();
@@ -160,14 +180,15 @@ impl Swarm {
             self.warn(case, order, |entry| warns || (is_about_call && entry.is_call()));
         }
         if page.asks("expired_approval") {
-            let is_named = |approval: &&str| page.note().contains(&format!("the approval {approval} "));
+            let is_named =
+                |approval: &&str| page.note().contains(&format!("the approval {} ", page.route().step(approval)));
             let approval = self.bank.policy.tiers.iter().map(|tier| tier.approval).find(is_named);
             self.add_consent(case, page, approval.expect("the note names the approval"), orders);
         }
     }
 
     /// She may be wrong.
-    pub fn settle(&mut self, case: usize, person: &'static str, call: u32, order: &Order, answer: CallAnswer) {
+    pub fn settle(&mut self, case: usize, person: &'static str, call: CallNumber, order: &Order, answer: CallAnswer) {
         let has_happened = answer == CallAnswer::Happened;
         let is_asked = |entry: &&mut Entry| entry.case == case && entry.kind == EntryKind::Call(call) && !entry.is_lost;
         if let Some(entry) = self.bank.entries.iter_mut().find(is_asked) {

@@ -7,7 +7,7 @@ use quorate_proto::{GroupId, RunId};
 use quorate_service::operations::Owner;
 use quorate_statemachine::shard::limits::recount;
 
-use super::policy::{PROCESS, TOOL};
+use super::policy::PROCESS;
 use super::{agent, requests};
 use crate::clients::OPERATOR;
 use crate::clients::call::Call;
@@ -63,8 +63,8 @@ pub fn is_recounting(run: Option<&str>) -> bool {
 }
 
 /// The operator pauses writes just before the call, and then resumes them.
-pub async fn pause_writes(run: &str, begin: &'static Call) {
-    let (scope, name) = dice().of(&[("tool", Some(TOOL)), ("process", Some(PROCESS)), ("organization", None)]);
+pub async fn pause_writes(run: &str, tool: &str, begin: &'static Call) {
+    let (scope, name) = dice().of(&[("tool", Some(tool)), ("process", Some(PROCESS)), ("organization", None)]);
     let change = WritesChange { scope: scope.to_owned(), name: name.map(str::to_owned), reason: "fraud".to_owned() };
     let send = async |person, pauses| {
         let change = change.clone();

@@ -42,9 +42,15 @@ pub enum Feature {
     Protected,
     /// Two tiers have approved it.
     SeveralTiers,
+    /// The agent has proposed it for the second tool.
+    SecondTool,
+    /// The agent has proposed it on the second route.
+    SecondRoute,
+    /// The owner has changed `valid_for` while its run was open.
+    OtherValidity,
 }
 
-const ALL: [Feature; 15] = [
+const ALL: [Feature; 18] = [
     Feature::Corrections,
     Feature::Skips,
     Feature::ByHand,
@@ -60,6 +66,9 @@ const ALL: [Feature; 15] = [
     Feature::OldLevel,
     Feature::Protected,
     Feature::SeveralTiers,
+    Feature::SecondTool,
+    Feature::SecondRoute,
+    Feature::OtherValidity,
 ];
 
 impl Feature {
@@ -72,8 +81,15 @@ impl Feature {
             | Self::Cancellation
             | Self::SeveralTiers
             | Self::Restore => 75,
-            Self::Corrections | Self::Skips => 60,
-            Self::Expiry | Self::Deputies | Self::Rework | Self::Erasure | Self::Rewording | Self::OldLevel => 50,
+            Self::Corrections | Self::Skips | Self::Rework => 60,
+            Self::Expiry
+            | Self::Deputies
+            | Self::Erasure
+            | Self::Rewording
+            | Self::OldLevel
+            | Self::SecondTool
+            | Self::SecondRoute
+            | Self::OtherValidity => 50,
             Self::Protected => 35,
         }
     }
@@ -81,19 +97,19 @@ impl Feature {
 
 /// One bit for each feature.
 #[derive(Clone, Copy, Default)]
-pub struct Features(u16);
+pub struct Features(u32);
 
 impl Features {
     pub fn draw(dice: &mut Dice) -> Self {
         let mut features = Self::default();
         for feature in ALL.into_iter().filter(|feature| dice.percent(feature.chance())) {
-            features.0 |= 1 << feature as u16;
+            features.0 |= 1 << feature as u32;
         }
         features
     }
 
     pub fn has(self, feature: Feature) -> bool {
-        self.0 & (1 << feature as u16) != 0
+        self.0 & (1 << feature as u32) != 0
     }
 
     pub fn iter(self) -> impl Iterator<Item = Feature> {

@@ -18,6 +18,7 @@ pub mod page;
 pub mod people;
 pub mod policy;
 pub mod requests;
+pub mod way;
 
 use std::collections::BTreeSet;
 
@@ -37,7 +38,7 @@ use crate::report;
 use crate::succession::cluster::Cluster;
 use crate::world::world;
 
-use bank::{Bank, Case, Run};
+use bank::{Bank, Case};
 use calendar::{HOUR_MS, MINUTE_MS, WEEKENDS};
 use features::Feature;
 use operators::{RestorePoint, jump_to};
@@ -148,6 +149,7 @@ impl Swarm {
             (_, None) => self.add_case(),
             (1..=15, _) if open.len() < OPEN_CASES_MAX => self.add_case(),
             (16..=20, _) => self.let_time_pass().await,
+            (21..=22, _) if self.may_change_validity() => self.change_validity().await,
             (23..=25, _) if self.bank.has(Feature::Deputies) => self.change_deputy().await,
             (26..=27, Some((case, _))) if self.bank.has(Feature::Cancellation) => self.cancel(case).await,
             (28..=33, Some((_, case))) if self.bank.has(Feature::Erasure) => self.erase(case).await,
@@ -193,7 +195,7 @@ impl Swarm {
         if let Some(order) = dice().any(&earlier).filter(|_| dice().percent(30)) {
             wanted[0] = order.reworded();
         }
-        self.bank.cases.push(Case { number: self.bank.cases.len(), wanted, run: Run::default() });
+        self.bank.cases.push(Case { number: self.bank.cases.len(), wanted, ..Case::default() });
     }
 
     fn new_invoice(&mut self) -> Order {
@@ -218,8 +220,10 @@ impl Swarm {
         let ready = list(&view["steps"]).iter().find(|step| step["state"] == "ready");
         let ready = ready.and_then(|step| step["id"].as_str());
         let item = dice().any(&Vec::from_iter(list(&view["workItems"])));
-        if ready == Some(SIDE_WORK) && (item.is_none() || dice().percent(80)) {
-            return self.work_beside(case, run, item).await;
+        if let Some(step) = ready.filter(|step| way::name_of(step) == SIDE_WORK)
+            && (item.is_none() || dice().percent(80))
+        {
+            return self.work_beside(case, run, step, item).await;
         }
         if let Some(item) = item {
             self.answer(case, item).await;
@@ -247,6 +251,7 @@ impl Swarm {
         self.bank.cases[case].run.id = Some(run);
         if requests::feature_level() < FeatureLevels::SERVED.newest {
             self.bank.mark_case(Feature::OldLevel, case);
+            self.bank.cases[case].has_old_start = true;
         }
         run
     }

@@ -19,7 +19,7 @@ use super::calendar::{HOUR_MS, MINUTE_MS};
 use super::features::Feature;
 use super::limit::{self, Limit, Period, WhenFull};
 use super::people::{CONTROLLERS, DIRECTORS, MANAGER, REQUESTER};
-use super::policy::{PAY, PROCESS};
+use super::policy::{PAY, PROCESS, Policy, VALIDITIES_MS};
 use super::requests::{self, feature_level, operate};
 use super::{Swarm, faults};
 use crate::clients::OPERATOR;
@@ -58,6 +58,23 @@ impl Swarm {
     /// The bank could not tell which rules a restore keeps.
     pub fn may_change_limits(&self) -> bool {
         !self.bank.policy.limits.is_empty() && self.restore_point.is_none()
+    }
+
+    /// The previous feature level reads only the present `valid_for`.
+    pub fn may_change_validity(&self) -> bool {
+        let is_upgraded = feature_level() == FeatureLevels::SERVED.newest;
+        self.bank.has(Feature::OtherValidity) && is_upgraded && self.restore_point.is_none()
+    }
+
+    pub async fn change_validity(&mut self) {
+        self.bank.policy.valid_ms = dice().of(&VALIDITIES_MS);
+        for case in self.open_cases() {
+            self.bank.mark_case(Feature::OtherValidity, case);
+        }
+        self.bind().await;
+        if dice().percent(50) {
+            self.let_time_pass().await;
+        }
     }
 
     pub async fn change_limits(&mut self) {
@@ -108,8 +125,12 @@ impl Swarm {
 
     /// In a protected process, the first owner only proposes the change, and the second one confirms it.
     pub async fn bind(&mut self) {
-        report::note(format_args!("the limits are now {:?}", self.bank.policy.limits));
+        let Policy { limits, valid_ms, .. } = &self.bank.policy;
+        report::note(format_args!("the limits are now {limits:?}, and approvals are valid for {valid_ms:?} ms"));
         self.bank.policy_changes += 1;
+        if feature_level() < FeatureLevels::SERVED.newest {
+            self.bank.bound_at_old_level = Some(world().now());
+        }
         for owner in ["director-1", "director-2"] {
             let file = self.bank.policy.bindings().to_string();
             let bound = operate(owner, move |node, caller, id| async move {
@@ -198,12 +219,13 @@ impl Swarm {
         let has_ended = super::read_run(run).await.is_some_and(|view| !view["run"]["ended"].is_null());
         let settled = operate("director-3", move |node, caller, id| async move {
             let owner: Owner = node.operations.allow(&caller).await?;
-            let (step, note) = (PAY.to_owned(), format!("id: {}", super::transfer_id(index)));
-            let request = SettleCallRequest { step, call, answer: CallAnswer::Happened, note, dry_run: false };
+            let (step, note) = (call.route.step(PAY), format!("id: {}", super::transfer_id(index)));
+            let request =
+                SettleCallRequest { step, call: call.number, answer: CallAnswer::Happened, note, dry_run: false };
             node.operations.settle_call(&owner, id, run, request).await
         });
         if settled.await.is_some() {
-            report::note(format_args!("an owner says that call {call} of {run} has happened after all"));
+            report::note(format_args!("an owner says that {call:?} of {run} has happened after all"));
             self.settle(case, "director-3", call, &order, CallAnswer::Happened);
             if has_ended {
                 rare::reach(RareState::CorrectedAfterEnd);

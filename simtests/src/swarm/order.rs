@@ -69,6 +69,11 @@ impl Order {
         }
     }
 
+    /// The same values for another invoice.
+    pub fn with_invoice(&self, invoice: usize) -> Self {
+        Self { invoice, spelling: format!("R/27/{invoice:04}"), ..self.clone() }
+    }
+
     /// The same payment with other arguments.
     pub fn reworded(&self) -> Self {
         let invoice = self.invoice;

@@ -6,10 +6,12 @@ use quorate_proto::{RunId, WorkItemId};
 use quorate_service::operations::Inspector;
 use serde_json::Value;
 
+use super::calendar::HOUR_MS;
 use super::limit::Limit;
 use super::order::Order;
 use super::policy::Policy;
 use super::requests::operate;
+use super::way::{self, Route};
 use crate::clients::payments::shown::to_json;
 
 pub struct Page {
@@ -47,8 +49,24 @@ impl Page {
         self.item["id"].as_str().and_then(|id| id.parse().ok()).expect("the id of a work item")
     }
 
-    pub fn step(&self) -> &'static str {
+    pub fn step_id(&self) -> &'static str {
         self.item["stepId"].as_str().expect("the step of a work item")
+    }
+
+    /// The name of its step, which is the same on both routes.
+    pub fn step(&self) -> &'static str {
+        way::name_of(self.step_id())
+    }
+
+    pub fn route(&self) -> Route {
+        Route::of_step(self.step_id())
+    }
+
+    /// How long it says that its approval is valid.
+    pub fn valid_ms(&self) -> Option<i64> {
+        let hours =
+            self.content["actions"][0]["validFor"].as_str()?.strip_suffix('h').and_then(|it| it.parse::<i64>().ok());
+        Some(hours.expect("a number of hours") * HOUR_MS)
     }
 
     pub fn note(&self) -> &'static str {

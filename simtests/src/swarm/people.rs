@@ -14,8 +14,9 @@ use super::faults::silence_other_shard;
 use super::features::Feature;
 use super::order::{ACCOUNTS, Order, any_amount};
 use super::page::Page;
-use super::policy::{FUNDING, PAY, RECHECK, REVIEW};
+use super::policy::{ASSESS, FUNDING, PAY, RECHECK, REVIEW};
 use super::requests::{self, operate};
+use super::way::CallNumber;
 use super::{Mood, Swarm};
 use crate::clients::call::Call;
 use crate::clients::payments::claim::work;
@@ -80,7 +81,7 @@ pub enum Button {
     Fail,
     Confirm,
     Settle {
-        call: u32,
+        call: CallNumber,
         order: Order,
         answer: CallAnswer,
     },
@@ -122,14 +123,18 @@ impl Swarm {
             budgets::check_findings(&self.bank, case, &page);
             self.try_refused_button(case, &page).await;
             let Some(button) = dice().any(&self.buttons(case, &page).await) else { continue };
-            let unfinished =
-                if matches!(button, Button::Complete) { page.unfinished_actions().await } else { Vec::new() };
+            let has_proposal = page.step() == PAY && !self.bank.cases[case].run.orders.is_empty();
+            let unfinished = if matches!(button, Button::Complete) && has_proposal {
+                page.unfinished_actions().await
+            } else {
+                Vec::new()
+            };
             let has_outage = matches!(button, Button::MadeByHand | Button::Complete) && self.happens(60);
             let run = page.id().run.to_string();
             let (is_accepted, ()) = join(self.press(case, &page, &button), silence_other_shard(&run, has_outage)).await;
             report::note(format_args!(
                 "{person} presses {button:?} at {} {} of {}: {is_accepted}",
-                page.step(),
+                page.step_id(),
                 page.offer["question"],
                 page.id()
             ));
@@ -176,31 +181,40 @@ impl Swarm {
             // Few pages follow an approval that an amendment can void.
             let weight = if page.goes_back() { 3 } else { 1 };
             add(3 * weight, may(Feature::Skips), Button::LeaveOut(action.number));
-            let (pointer, corrected) = any_correction(&action.order);
+            let (pointer, corrected) = self.any_correction(case, &action.order);
             let may_correct = may(Feature::Corrections) && run.corrections < CORRECTIONS_MAX;
             add(6 * weight, may_correct, Button::Correct { action: action.number, pointer, corrected });
         }
         // A return cannot bring a missing result, or settle a call.
         let is_about_call = page.asks("unknown_call") || page.asks("failed_call");
+        let lacks_proposal = page.step() == PAY && run.orders.is_empty();
         add(
-            if is_about_call { 1 } else { 8 },
-            is_careless || !(is_about_call || page.asks("missing_result")),
+            if is_about_call || lacks_proposal || page.step() == ASSESS { 1 } else { 8 },
+            is_careless || !(is_about_call || lacks_proposal || page.asks("missing_result")),
             Button::Return,
         );
         add(3, may(Feature::Skips) || page.asks("missing_result"), Button::Skip);
         add(3, may(Feature::ByHand), Button::MadeByHand);
-        add(3, may(Feature::ByHand), Button::Complete);
+        add(3, may(Feature::ByHand) || lacks_proposal, Button::Complete);
         add(1, may(Feature::Cancellation) && dice().percent(30), Button::Fail);
         add(8, page.asks("restored_run"), Button::Confirm);
         for call in if is_about_call { page.calls().await } else { Vec::new() } {
             let order = Order::read(&serde_json::from_str(call.arguments.get()).expect("JSON"));
             // A failed call of an earlier round is not listed as unsettled, but the question names it.
-            let is_named = page.note().contains(&format!("after call {} ", call.call));
+            let is_named = call.step == page.step_id() && page.note().contains(&format!("after call {} ", call.call));
             let is_open = call.unsettled || (is_named && call.outcome == "failed" && !call.freed);
             for answer in call.answers.iter().filter(|it| is_open && !call.refused.contains_key(it)) {
                 let is_enabled = *answer != CallAnswer::Skip || may(Feature::Skips);
                 let count = if *answer == CallAnswer::NotHappened { 9 } else { 3 };
-                add(count, is_enabled, Button::Settle { call: call.call, order: order.clone(), answer: *answer });
+                add(
+                    count,
+                    is_enabled,
+                    Button::Settle {
+                        call: CallNumber::new(&call.step, call.call),
+                        order: order.clone(),
+                        answer: *answer,
+                    },
+                );
             }
         }
         if buttons.is_empty() && progress::has_nothing_left(&self.bank, case, page) && page.offers("failed") {
@@ -212,7 +226,8 @@ impl Swarm {
     /// Returns whether the server accepts it.
     async fn press(&self, case: usize, page: &Page, button: &Button) -> bool {
         let mut arguments = match button {
-            Button::Complete => work(1, self.route_after_payment(case)),
+            Button::Complete if page.step() == ASSESS => work(1, Some(&page.route().step(PAY))),
+            Button::Complete => work(1, self.route_after_payment(case).as_deref()),
             Button::Approve(_) | Button::Reject | Button::Return | Button::Fail => json!({ "note": NOTE }),
             Button::LeaveOut(_)
             | Button::Correct { .. }
@@ -269,8 +284,9 @@ impl Swarm {
                 }
                 Button::Settle { call, answer, .. } => {
                     let owner: Owner = operations.allow(&caller).await?;
+                    let step = call.route.step(PAY);
                     let request =
-                        SettleCallRequest { step: PAY.to_owned(), call, answer, note: reference, dry_run: false };
+                        SettleCallRequest { step, call: call.number, answer, note: reference, dry_run: false };
                     operations.settle_call(&owner, id, &run, request).await?;
                 }
                 Button::Approve(_) | Button::Reject | Button::Return | Button::Complete | Button::Fail => {
@@ -289,13 +305,13 @@ impl Swarm {
             self.bank.entries.iter().rposition(|entry| entry.order == *order && entry.is_paid && entry.is_call());
         paid.map_or_else(|| "none".to_owned(), super::transfer_id)
     }
-}
 
-fn any_correction(order: &Order) -> (&'static str, Order) {
-    if dice().percent(50) {
-        ("/amount", Order { amount: any_amount(), ..order.clone() })
-    } else {
-        ("/iban", Order { account: dice().of(&ACCOUNTS), ..order.clone() })
+    fn any_correction(&self, case: usize, order: &Order) -> (&'static str, Order) {
+        match dice().between(1, if self.bank.cases[case].has_old_start { 2 } else { 3 }) {
+            1 => ("/amount", Order { amount: any_amount(), ..order.clone() }),
+            2 => ("/iban", Order { account: dice().of(&ACCOUNTS), ..order.clone() }),
+            _ => ("/invoice", order.with_invoice(self.last_invoice + 1)),
+        }
     }
 }
 

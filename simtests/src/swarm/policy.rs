@@ -1,6 +1,7 @@
-//! The process of a seed, and its rules. Only the limits change.
+//! The process of a seed, and its rules. Only the limits and `valid_for` change.
 //!
 //! A run goes from `assess` through the approvals that its sum needs to `pay`. A review can follow, and send it back to either step.
+//! With [two routes](super::way), the run begins at `choose`, and a review sends it back there.
 
 use serde_json::{Value, json};
 
@@ -9,14 +10,16 @@ use super::features::{Feature, Features};
 use super::limit::{self, Limit, by_currency};
 use super::order::{Currency, EUR, ISK, JPY, KWD, LOT, Order};
 use super::people::REQUESTER;
+use super::way::{Route, TOOLS};
 use crate::clients::payments::owner::with_people;
 use crate::clients::processes::ROLE;
 use crate::dice::dice;
 
 pub const PROCESS: &str = "payment-swarm";
-pub const TOOL: &str = "bank/transfer";
 /// The approval of a gate. It comes first, and shows no action.
 pub const FUNDING: &str = "funding";
+/// The step in which an agent chooses one of two routes.
+pub const CHOOSE: &str = "choose";
 pub const ASSESS: &str = "assess";
 /// The approval for large sums. [`LOWER_TIER`] follows it, or is parallel to it.
 pub const UPPER_TIER: &str = "budget";
@@ -26,13 +29,14 @@ const BOTH_TIERS: &str = "both";
 pub const SIDE_WORK: &str = "notify";
 const WITH_SIDE_WORK: &str = "beside";
 pub const PAY: &str = "pay";
-/// Its rejection leads to [`ASSESS`].
+/// Its rejection leads to [`CHOOSE`], or with one route to [`ASSESS`].
 pub const REVIEW: &str = "review";
 /// Its rejection leads to [`PAY`].
 pub const RECHECK: &str = "recheck";
 const JOIN: &str = "join";
-const END: &str = "end";
-pub const VALID_MS: i64 = 2 * HOUR_MS;
+pub const END: &str = "end";
+const SHORT_VALIDITY_MS: i64 = 2 * HOUR_MS;
+pub const VALIDITIES_MS: [Option<i64>; 3] = [None, Some(SHORT_VALIDITY_MS), Some(12 * HOUR_MS)];
 
 #[derive(Clone, Debug)]
 pub struct Policy {
@@ -49,6 +53,8 @@ pub struct Policy {
     /// The currencies whose minor units the rule knows. If that is only the euro, the rule names its code.
     pub currencies: &'static [Currency],
     pub limits: Vec<Limit>,
+    /// The present `valid_for`.
+    pub valid_ms: Option<i64>,
 }
 
 /// The order of the tiers.
@@ -92,6 +98,7 @@ impl Policy {
             trusts_requester: dice().percent(30),
             currencies: dice().of(&[&[EUR][..], &[EUR], &[EUR, JPY, KWD], &[EUR, JPY, ISK]]),
             limits: names.into_iter().map(|name| Limit::generate(name, weekend)).collect(),
+            valid_ms: features.has(Feature::Expiry).then_some(SHORT_VALIDITY_MS),
         }
     }
 
@@ -131,6 +138,14 @@ impl Policy {
         if self.features.has(Feature::Protected) { 2 } else { 1 }
     }
 
+    pub fn tools(&self) -> &'static [&'static str] {
+        if self.features.has(Feature::SecondTool) { &TOOLS } else { &TOOLS[..1] }
+    }
+
+    pub fn paying_routes(&self) -> &'static [Route] {
+        if self.features.has(Feature::SecondRoute) { &[Route::First, Route::Second] } else { &[Route::First] }
+    }
+
     /// The steps that can follow a proposal, from the shortest route to the longest. Each comes with its approvals.
     pub fn routes(&self) -> Vec<(&'static str, &'static [&'static str])> {
         let both: &[_] = &[UPPER_TIER, LOWER_TIER];
@@ -149,91 +164,109 @@ impl Policy {
 
     /// The text of the `PROCESS.md`.
     pub fn source(&self) -> String {
-        let approval = |id, on_reject, next| json!({ "id": id, "approve": "Is it right?", "person": ROLE, "on_reject": on_reject, "next": next });
-        let work = |id, next: Value| json!({ "id": id, "agent": "Work.", "output": { "n": "number" }, "next": next });
         let mut steps =
             Vec::from_iter(self.has_gate.then(|| json!({ "id": FUNDING, "approve": "Go?", "person": ROLE })));
-        steps.push(work(ASSESS, self.routes().into_iter().map(|(step, _)| step).collect()));
-        match self.layout {
-            Layout::InSequence => {}
-            Layout::Parallel => {
-                steps.push(json!({ "id": BOTH_TIERS, "parallel": [UPPER_TIER, LOWER_TIER], "next": PAY }));
-            }
-            Layout::WithSideWork => {
-                steps.push(json!({ "id": WITH_SIDE_WORK, "parallel": [SIDE_WORK, LOWER_TIER], "next": PAY }));
-                steps.push(work(SIDE_WORK, json!(JOIN)));
-            }
+        if self.features.has(Feature::SecondRoute) {
+            steps.push(work(CHOOSE, &self.paying_routes().iter().map(|route| route.step(ASSESS)).collect()));
         }
-        for Tier { approval: id, .. } in &self.tiers {
-            let next = match (self.layout, *id) {
-                (Layout::InSequence, UPPER_TIER) => LOWER_TIER,
-                (Layout::InSequence, _) => PAY,
-                (Layout::WithSideWork, UPPER_TIER) => WITH_SIDE_WORK,
-                (Layout::WithSideWork | Layout::Parallel, _) => JOIN,
-            };
-            let mut step = approval(*id, ASSESS, next);
-            // A rejection cannot leave its branch, so it ends the run.
-            if next == JOIN {
-                step.as_object_mut().expect("an object").remove("on_reject");
-            }
-            if *id == LOWER_TIER && self.features.has(Feature::Deputies) {
-                step["person"] = json!("inputs.manager");
-            }
-            steps.push(step);
-        }
-        if self.features.has(Feature::Rework) {
-            steps.push(work(PAY, json!(self.routes_after_payment())));
-            steps.extend([approval(REVIEW, ASSESS, END), approval(RECHECK, PAY, END)]);
-        } else {
-            steps.push(work(PAY, json!(END)));
-        }
+        steps.extend(self.paying_routes().iter().flat_map(|route| self.steps_of(*route)));
         steps.push(json!({ "id": END, "finish": "done" }));
         let inputs = json!({ "manager": { "type": "person" }, "case": { "type": "number" } });
         let front = json!({ "name": PROCESS, "description": "Pays.", "inputs": inputs, "steps": steps });
         format!("---\n{front}\n---\nBody.\n")
     }
 
+    fn steps_of(&self, route: Route) -> Vec<Value> {
+        let id = |name: &str| if [JOIN, END, CHOOSE].contains(&name) { name.to_owned() } else { route.step(name) };
+        let approval = |name, on_reject, next| json!({ "id": id(name), "approve": "Is it right?", "person": ROLE, "on_reject": id(on_reject), "next": id(next) });
+        let parallel =
+            |name, branches: [&str; 2]| json!({ "id": id(name), "parallel": branches.map(id), "next": id(PAY) });
+        let mut steps = vec![work(&id(ASSESS), &self.routes().into_iter().map(|(step, _)| id(step)).collect())];
+        match self.layout {
+            Layout::InSequence => {}
+            Layout::Parallel => steps.push(parallel(BOTH_TIERS, [UPPER_TIER, LOWER_TIER])),
+            Layout::WithSideWork => {
+                steps.push(parallel(WITH_SIDE_WORK, [SIDE_WORK, LOWER_TIER]));
+                steps.push(work(&id(SIDE_WORK), &json!(JOIN)));
+            }
+        }
+        for Tier { approval: name, .. } in &self.tiers {
+            let next = match (self.layout, *name) {
+                (Layout::InSequence, UPPER_TIER) => LOWER_TIER,
+                (Layout::InSequence, _) => PAY,
+                (Layout::WithSideWork, UPPER_TIER) => WITH_SIDE_WORK,
+                (Layout::WithSideWork | Layout::Parallel, _) => JOIN,
+            };
+            let mut step = approval(*name, ASSESS, next);
+            // A rejection cannot leave its branch, so it ends the run.
+            if next == JOIN {
+                step.as_object_mut().expect("an object").remove("on_reject");
+            }
+            if *name == LOWER_TIER && self.features.has(Feature::Deputies) {
+                step["person"] = json!("inputs.manager");
+            }
+            steps.push(step);
+        }
+        if self.features.has(Feature::Rework) {
+            let start = if self.features.has(Feature::SecondRoute) { CHOOSE } else { ASSESS };
+            steps.push(work(&id(PAY), &self.routes_after_payment().iter().map(|name| id(name)).collect()));
+            steps.extend([approval(REVIEW, start, END), approval(RECHECK, PAY, END)]);
+        } else {
+            steps.push(work(&id(PAY), &json!(END)));
+        }
+        steps
+    }
+
     pub fn bindings(&self) -> Value {
-        let mut file = with_people(json!({ "actions": { TOOL: self.rule() } }));
+        let rules: Value = self.paying_routes().iter().map(|route| self.rule(*route)).collect();
+        let actions: Value = self.tools().iter().map(|tool| (*tool, rules.clone())).collect();
+        let mut file = with_people(json!({ "actions": actions }));
         if self.features.has(Feature::Protected) {
             file["protected"] = json!(true);
         }
         if !self.source().contains(ROLE) {
             file.as_object_mut().expect("an object").remove("roles");
         }
-        if self.has_gate {
-            file["gates"] = json!({ PAY: [{ "needs": FUNDING }] });
-        }
-        let approvals = self.tiers.iter().map(|tier| tier.approval).chain(self.has_gate.then_some(FUNDING));
-        for approval in approvals.filter(|_| self.trusts_requester) {
-            file["four_eyes"][approval] = json!({ "requester": false });
-        }
-        if let Some(approval) = self.excluding {
-            file["four_eyes"][approval] = json!({ "requester": true });
+        for route in self.paying_routes() {
+            if self.has_gate {
+                file["gates"][route.step(PAY)] = json!([{ "needs": FUNDING }]);
+            }
+            let id = |name| if name == FUNDING { FUNDING.to_owned() } else { route.step(name) };
+            let approvals = self.tiers.iter().map(|tier| tier.approval).chain(self.has_gate.then_some(FUNDING));
+            for approval in approvals.filter(|_| self.trusts_requester) {
+                file["four_eyes"][id(approval)] = json!({ "requester": false });
+            }
+            if let Some(approval) = self.excluding {
+                file["four_eyes"][id(approval)] = json!({ "requester": true });
+            }
         }
         file
     }
 
-    fn rule(&self) -> Value {
+    fn rule(&self, route: Route) -> Value {
         let currency = if self.currencies == [EUR] { EUR.code } else { "/currency" };
         let mut amount = json!({ "at": "/amount", "currency": currency, "minor_units": true });
         if self.currencies.contains(&ISK) {
             amount["decimals"] = json!({ ISK.code: ISK.decimals });
         }
-        let mut rule = json!({ "proposed_in": ASSESS, "made_in": PAY, "amount": amount });
+        let mut rule = json!({ "proposed_in": route.step(ASSESS), "made_in": route.step(PAY), "amount": amount });
         rule["success"] = json!({ "/id": { "exists": true } });
         for tier in &self.tiers {
-            rule["approvals"][tier.approval]["above"] = by_currency(self.currencies, tier.above_lots);
+            rule["approvals"][route.step(tier.approval)]["above"] = by_currency(self.currencies, tier.above_lots);
         }
         for limit in &self.limits {
             rule["limits"][limit.name] = limit.to_json(self.currencies);
         }
         if self.features.has(Feature::Corrections) {
-            rule["correctable"] = json!(["/amount", "/iban"]);
+            rule["correctable"] = json!(["/amount", "/iban", "/invoice"]);
         }
-        if self.features.has(Feature::Expiry) {
-            rule["valid_for"] = json!(format!("{}h", VALID_MS / HOUR_MS));
+        if let Some(valid_ms) = self.valid_ms {
+            rule["valid_for"] = json!(format!("{}h", valid_ms / HOUR_MS));
         }
         rule
     }
+}
+
+fn work(id: &str, next: &Value) -> Value {
+    json!({ "id": id, "agent": "Work.", "output": { "n": "number" }, "next": next })
 }
