@@ -40,7 +40,7 @@ pub enum Question {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         moved: Option<MovedDestination>,
     },
-    /// The action could repeat an earlier effect of its step. Below feature level 7 there is only one cause, and no `earlier`: a person
+    /// The action could repeat an earlier effect of its run. Below feature level 7 there is only one cause, and no `earlier`: a person
     /// has completed the step without this action, and a rework has led there again.
     PassedOverAction {
         action: u32,
@@ -48,6 +48,11 @@ pub enum Question {
         can_skip: bool,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         earlier: Option<EarlierEffects>,
+    },
+    /// The same for a call that is no action.
+    PassedOverCall {
+        tool: String,
+        earlier: EarlierEffects,
     },
     /// The action needs a value that no result of an earlier action has.
     MissingResult {
@@ -75,7 +80,7 @@ pub enum Question {
     },
 }
 
-/// The effects of a step that its present actions do not explain.
+/// The effects of a run that its present proposals do not explain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EarlierEffects {
     /// Identifies the present list of actions. An answer holds only for that list.
@@ -104,6 +109,21 @@ pub enum EarlierEffect {
     /// Another cluster has announced a call that equals none of the run's actions.
     OtherCluster {
         at: Option<Timestamp>,
+        /// Whether an approver had corrected it.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_corrected: bool,
+    },
+    /// A person has completed a step that can write, and no action says what she has done. `step` is an id, as in the next variant.
+    CompletedStep {
+        step: String,
+        by: String,
+        at: Timestamp,
+    },
+    /// A call that has or may have happened, with bound values that the run no longer has.
+    DirectCall {
+        step: String,
+        call: u32,
+        tool: String,
     },
 }
 
@@ -121,12 +141,24 @@ impl EarlierEffects {
         matches!(self.effects.first(), Some(EarlierEffect::OtherCluster { .. }))
     }
 
+    /// Whether a person who has seen these has seen the others. Of those that are not named, she knows only the number.
+    pub fn include(&self, others: &Self) -> bool {
+        let has_all = if self.omitted == 0 {
+            others.omitted == 0 && others.effects.iter().all(|effect| self.effects.contains(effect))
+        } else {
+            others.omitted <= self.omitted
+        };
+        has_all && self.round == others.round && self.are_of_other_cluster() == others.are_of_other_cluster()
+    }
+
     pub fn actions(&self) -> impl Iterator<Item = u32> {
         self.effects.iter().filter_map(|effect| match effect {
             EarlierEffect::Called { action }
             | EarlierEffect::Skipped { action }
             | EarlierEffect::Completed { action, .. } => Some(*action),
-            EarlierEffect::OtherCluster { .. } => None,
+            EarlierEffect::OtherCluster { .. }
+            | EarlierEffect::CompletedStep { .. }
+            | EarlierEffect::DirectCall { .. } => None,
         })
     }
 }
@@ -236,7 +268,7 @@ impl Question {
             Self::FailedAction { .. } => QuestionKind::FailedCall,
             Self::CallsBeforeBlock {} => QuestionKind::CallsBeforeBlock,
             Self::ChangedTool { .. } => QuestionKind::ChangedTool,
-            Self::PassedOverAction { .. } => QuestionKind::PassedOverAction,
+            Self::PassedOverAction { .. } | Self::PassedOverCall { .. } => QuestionKind::PassedOverAction,
             Self::MissingResult { .. } => QuestionKind::MissingResult,
             Self::ImpossibleAction { .. } => QuestionKind::ImpossibleAction,
             Self::ExpiredApproval { .. } => QuestionKind::ExpiredApproval,
@@ -258,13 +290,17 @@ impl Question {
             Self::UnknownCall { .. }
             | Self::FailedAction { .. }
             | Self::CallsBeforeBlock {}
+            | Self::PassedOverCall { .. }
             | Self::Restored { .. } => None,
         }
     }
 
     /// The earlier actions that the stopped one could repeat.
     pub fn earlier_actions(&self) -> Vec<u32> {
-        let Self::PassedOverAction { earlier: Some(earlier), .. } = self else { return Vec::new() };
+        let (Self::PassedOverAction { earlier: Some(earlier), .. } | Self::PassedOverCall { earlier, .. }) = self
+        else {
+            return Vec::new();
+        };
         earlier.actions().collect()
     }
 
@@ -283,6 +319,7 @@ impl Question {
             Self::UnknownCall { .. }
             | Self::FailedAction { .. }
             | Self::CallsBeforeBlock {}
+            | Self::PassedOverCall { .. }
             | Self::ImpossibleAction { .. }
             | Self::Restored { .. } => false,
         }

@@ -25,7 +25,7 @@ SUBJECTS = {
     ],
     "effects": [
         f"statemachine/src/shard/{folder}/**/*.rs"
-        for folder in ("actions", "limits", "questions", "pauses", "restored")
+        for folder in ("actions", "effects", "limits", "questions", "pauses", "restored")
     ],
 }
 # Tests, their stand-in for Raft, and the migration of a release that the simulation does not run.

@@ -15,7 +15,16 @@ from plant import HERE, PROBE, Mutant, is_condition, text
 from tree_sitter import Language, Node, Parser  # type: ignore[import-not-found]
 
 SHARD = Path("statemachine/src/shard")
-SOURCES = ["tools/**/*.rs", "../replay/backfill.rs", "run/gates.rs", "blocking.rs", "command/take_step.rs"]
+OF_DIRECT_CALLS = ["admit/direct", "announced", "call_state", "calls", "identity", "repeats", "tiers"]
+SOURCES = [
+    "tools/**/*.rs",
+    *(f"effects/{name}.rs" for name in OF_DIRECT_CALLS),
+    "../replay/backfill.rs",
+    "run/facts.rs",
+    "run/gates.rs",
+    "blocking.rs",
+    "command/take_step.rs",
+]
 TAKES_PREDICATE = re.compile(r"\.(filter|r?find|any|all|is_some_and|is_none_or)$")
 
 

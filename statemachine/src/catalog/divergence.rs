@@ -20,7 +20,7 @@ pub enum Divergence {
 impl Divergence {
     pub fn of_relative(restored: &dyn Read, relative: &dyn Read) -> Result<Self, Fatal> {
         let mut entries = Vec::new();
-        crate::shard::verify::for_each(relative, keys::all(Tag::Audit), |key, row| {
+        crate::shard::storage::read::for_each(relative, keys::all(Tag::Audit), |key, row| {
             if restored.get(key)?.as_deref() != Some(row) {
                 entries.push((Reader(&key[1..]).text().unwrap_or_default(), codec::decode(row)?));
             }

@@ -196,7 +196,7 @@ pub fn list_lost_keys(
 /// The withdrawals and erasures in the audit logs of all organizations.
 fn audit_rows(store: &dyn Read) -> Result<Vec<(String, AuditRow)>, Fatal> {
     let mut rows = Vec::new();
-    crate::shard::verify::for_each(store, keys::all(Tag::Audit), |key, row| {
+    crate::shard::storage::read::for_each(store, keys::all(Tag::Audit), |key, row| {
         let row: AuditRow = codec::decode(row)?;
         if matches!(row.action, AuditAction::KeyWithdrawn { .. } | AuditAction::ErasureRequested { .. }) {
             rows.push((Reader(&key[1..]).text().unwrap_or_default(), row));

@@ -10,13 +10,14 @@ use quorate_proto::{RunId, codec};
 use super::old_calls;
 use crate::digest::key_after;
 use crate::key_bytes::range;
+use crate::shard::effects::calls::Calls;
 use crate::shard::people::reminders;
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::head::Head;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
-use crate::shard::tools::{Calls, unsettled};
+use crate::shard::tools::unsettled;
 use crate::store::{Fatal, Read, Store};
 
 /// A tick stops after the step that brings it to this many calls, so that it does not block the shard.

@@ -2,9 +2,9 @@
 
 use quorate_proto::tools::CallOutcome;
 
+use crate::shard::effects::calls::{CallRow, Calls};
+use crate::shard::effects::repeats::RepeatDecision;
 use crate::shard::run::head::StepHead;
-use crate::shard::tools::calls::{CallRow, Calls};
-use crate::shard::tools::repeats::RepeatDecision;
 
 /// Decides whether a call repeats an earlier one, and which idempotency key it gets.
 pub(crate) fn plan_repeat(calls: &Calls, new: &CallRow, step: &StepHead) -> RepeatDecision {

@@ -10,10 +10,10 @@ use quorate_proto::{Caller, share_name};
 use quorate_views::actions::Definition;
 
 use crate::shard::actions::correction::is_whole;
-use crate::shard::actions::plan::{ActionRow, Plan};
-use crate::shard::questions::waivers::{Waiver, Waivers};
-use crate::shard::run::advance::position;
-use crate::shard::run::gates::Facts;
+use crate::shard::effects::plan::{ActionRow, Plan};
+use crate::shard::effects::waivers::{Waiver, Waivers};
+use crate::shard::run::facts::Facts;
+use crate::shard::run::head::position;
 use crate::store::Fatal;
 
 /// Whether the making step has completed since the action was last fixed.

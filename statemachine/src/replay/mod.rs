@@ -11,7 +11,7 @@
 pub mod backfill;
 pub(crate) mod level_4;
 pub(crate) mod level_6;
-mod level_7;
+pub(crate) mod level_7;
 mod migrations;
 mod old_calls;
 pub mod questions;
@@ -48,6 +48,23 @@ impl Rule {
     /// The first level with this rule.
     pub const fn level(self) -> u32 {
         self.level
+    }
+}
+
+/// The feature level of a shard, for code that reads no store.
+#[derive(Clone, Copy)]
+pub(crate) struct Level(u32);
+
+impl Level {
+    #[cfg(test)]
+    pub(crate) const NEWEST: Self = Self(quorate_proto::FeatureLevels::SERVED.newest);
+
+    pub(crate) fn of(store: &dyn Read) -> Result<Self, Fatal> {
+        shard::read::feature_level(store).map(Self)
+    }
+
+    pub(crate) fn has(self, rule: Rule) -> bool {
+        self.0 >= rule.level
     }
 }
 

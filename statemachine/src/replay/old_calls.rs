@@ -13,10 +13,9 @@ use quorate_views::Lenient;
 use crate::shard::call_index::consents::{Consents, named_approvals};
 use crate::shard::call_index::entries::{self, NewEntry};
 use crate::shard::call_index::tool_event;
+use crate::shard::effects::calls::{CallKind, Calls};
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::event::{Event, Record, ToolEvent};
-use crate::shard::tools::Calls;
-use crate::shard::tools::calls::CallKind;
 use crate::store::Fatal;
 
 /// `change` is only read. Returns the size of the journal.

@@ -142,3 +142,15 @@ pub const REQUESTER_EXCLUDED: Rule = Rule::of_shards(8);
 pub const STARTS_NEED_FOUR_EYES: Rule = Rule::of_shards(8);
 /// The answer to a payment without a rule of success has an unknown outcome.
 pub const UNJUDGED_PAYMENTS: Rule = Rule::of_shards(8);
+/// An earlier effect of any step or tool stops a call, also one of another cluster. An intent record names the call that is sent.
+pub const EFFECTS_OF_RUN: Rule = Rule::of_shards(8);
+/// An action whose references resolve to the arguments of another one has its own idempotency key.
+pub const RESOLVED_COPIES: Rule = Rule::of_shards(8);
+/// A corrected call stands for the agent's proposal only while the agent does not propose both.
+pub const STAND_INS: Rule = Rule::of_shards(8);
+/// An approval is valid for no longer than its page said.
+pub const SHOWN_VALIDITY: Rule = Rule::of_shards(8);
+/// The sums of a step leave out the calls that did not happen.
+pub const COUNTED_SUMS: Rule = Rule::of_shards(8);
+/// A changed limit also takes in the open actions of a step that a person has completed.
+pub const RECOUNTED_TAKEOVERS: Rule = Rule::of_shards(8);

@@ -1,10 +1,10 @@
 //! Blocks open steps while their gates are closed (GATES).
 
-use super::run::advance::{position, reach};
+use super::run::advance::reach;
 use super::run::change::Change;
 use super::run::event::Event;
 use super::run::gates::lacking_at;
-use super::run::head::StepState;
+use super::run::head::{StepState, position};
 use super::tools;
 use crate::store::Fatal;
 

@@ -4,9 +4,10 @@ use agentprocess::json::Object;
 use agentprocess::{StepIndex, StepKind};
 
 use super::blocking;
-use super::run::advance::{awaited_events, complete, follow, position, waiting_for};
+use super::run::advance::{awaited_events, complete, follow, waiting_for};
 use super::run::change::{Change, SERVER};
 use super::run::event::{Delivery, Event, HeldEvent, Record};
+use super::run::head::position;
 use super::run::notices::Receivers;
 use super::run::timer::{TimerKind, first_due};
 use super::steps::repeated_leases;

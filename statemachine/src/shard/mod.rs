@@ -18,9 +18,9 @@
 //! | 4 | Views of them | `audit`, `outbox`, `timeline`, `topics`, `view`, `storage::verify`, `tools::for_people` |
 //! | 4 | Actions in front of people | `actions::amend`, `actions::voiding`, `actions::view` |
 //! | 3 | Tool calls | `tools`, `actions` |
-//! | 3 | The questions about them | `questions::ask`, `questions::waivers`, `questions::seen` |
+//! | 3 | The questions about them | `questions::ask` |
 //! | 2 | A change of one run, and its gates | `run` |
-//! | 2 | The actions that gates judge | `actions::plan`, `actions::judge`, `actions::sentences`, `actions::context`, `tools::objection` |
+//! | 2 | The ledger of its effects, whose actions the gates judge | `effects` |
 //! | 2 | What one step shows | `steps::item`, `steps::reports` |
 //! | 1 | Rows | `storage`, `rules`, `pauses`, `refuse` |
 //! | 1 | The notes of questions | `questions::note` |
@@ -36,6 +36,7 @@ pub mod call_index;
 mod catch_up;
 mod command;
 pub mod deletion;
+pub mod effects;
 pub mod figures;
 mod finish;
 mod gate_review;

@@ -16,9 +16,9 @@ use quorate_proto::tiers::Tier;
 use quorate_proto::tools::{CallAnswer, CallOutcome};
 use quorate_proto::views::{CallEvent, EventKind, RecordedRule};
 use quorate_statemachine::shard::actions::secrets::{MASK, overlaps};
-use quorate_views::OrderedMap;
 use quorate_views::record::StepDecision;
 use quorate_views::tool_rule::ToolRuleView;
+use quorate_views::{OrderedMap, Raw};
 
 use super::corrections::{is_same, masked_like};
 use super::coverage::{Coverage, Gap, Rule};
@@ -50,13 +50,18 @@ struct Action {
     tool: String,
     arguments: Value,
     made_in: String,
-    is_begun: bool,
+    /// The numbers of its calls, without those that did not happen.
+    possible_calls: BTreeSet<u64>,
     is_skipped: bool,
     /// What the tool or a person has reported of a call that is done.
     results: Vec<String>,
 }
 
 impl Action {
+    fn may_have_happened(&self) -> bool {
+        !self.possible_calls.is_empty() || !self.results.is_empty()
+    }
+
     fn is_finished(&self) -> bool {
         self.is_skipped || !self.results.is_empty()
     }
@@ -68,7 +73,7 @@ struct JudgedArguments<'a> {
     /// How the shard has read them.
     reading_rules: ReadingRules,
     queued: Vec<&'a Value>,
-    /// The values that are summed, including those of calls that the step began before a rework.
+    /// The values that are summed, including those of calls that may have happened before a rework.
     summed: Vec<&'a Value>,
     secrets: Option<&'a BTreeSet<String>>,
 }
@@ -101,6 +106,9 @@ impl Actions {
                 self.shown_rules.insert(step.to_owned(), tools.get().unwrap_or_default());
             }
             EventKind::CallEnded(_) | EventKind::CallSettled(_) => self.add_outcome(step, call),
+            EventKind::CallFreed(_) => {
+                self.add_outcome(step, &CallEvent { answer: Raw::new(CallAnswer::NotHappened), ..call.clone() });
+            }
             EventKind::ActionSkipped { action, .. } => {
                 self.all.get_mut(action).ok_or("the record lacks the proposal of a skipped action")?.is_skipped = true;
             }
@@ -117,7 +125,7 @@ impl Actions {
             tool: call.tool.clone(),
             arguments: call.arguments().into(),
             made_in: made_in.to_owned(),
-            is_begun: false,
+            possible_calls: BTreeSet::new(),
             is_skipped: false,
             results: Vec::new(),
         };
@@ -143,7 +151,6 @@ impl Actions {
         if action.is_finished() {
             return Err(format!("action {own} is executed by hand, although it was executed or skipped before"));
         }
-        action.is_begun = true;
         action.results.push(call.result.clone().unwrap_or_default());
         Ok(())
     }
@@ -166,7 +173,7 @@ impl Actions {
             }
         }
         self.calls.insert((step.to_owned(), call.number()), own);
-        self.all.entry(own).and_modify(|action| action.is_begun = true);
+        self.all.entry(own).and_modify(|action| _ = action.possible_calls.insert(call.number()));
         Ok(())
     }
 
@@ -176,7 +183,12 @@ impl Actions {
         match (call.outcome.get(), call.answer.get()) {
             (Some(CallOutcome::Done), _) => action.results.push(call.result.clone().unwrap_or_default()),
             (_, Some(CallAnswer::Happened)) => action.results.push(call.note.clone().unwrap_or_default()),
-            (_, Some(CallAnswer::Skip)) => action.is_skipped = true,
+            (Some(CallOutcome::NotMade), _) => _ = action.possible_calls.remove(&call.number()),
+            // The answer covers the earlier calls with the same idempotency key.
+            (_, Some(answer @ (CallAnswer::NotHappened | CallAnswer::Skip))) => {
+                action.is_skipped |= answer == CallAnswer::Skip;
+                action.possible_calls.retain(|number| *number > call.number());
+            }
             _ => {}
         }
     }
@@ -225,7 +237,7 @@ impl Actions {
             coverage.add_gap(Gap::Limits, format!("{step} calls {}", action.tool));
         }
         self.calls.insert((step.to_owned(), call.number()), own);
-        self.all.entry(own).and_modify(|action| action.is_begun = true);
+        self.all.entry(own).and_modify(|action| _ = action.possible_calls.insert(call.number()));
         Ok(())
     }
 
@@ -299,8 +311,7 @@ impl Actions {
             if queue.contains(number) {
                 judged.queued.push(&action.arguments);
             }
-            let may_have_happened = action.is_begun && (!action.is_skipped || !action.results.is_empty());
-            if queue.contains(number) || may_have_happened {
+            if queue.contains(number) || action.may_have_happened() {
                 judged.summed.push(&action.arguments);
             }
         }

@@ -56,6 +56,8 @@ pub(crate) fn write(question: &Question) -> String {
         Question::Restored { needs_check, facts } => doubt(*needs_check, facts.iter().map(String::as_str)),
         // No rule has `valid_for` below feature level 6.
         Question::ExpiredApproval { action, .. } => format!("{ACTION}{action} cannot be made."),
+        // Nor does any level below 8 ask this.
+        Question::PassedOverCall { tool, .. } => format!("A call of {tool} cannot be made."),
     };
     let skip = question.can_skip().then_some(SKIP_CHOICE);
     let choices = matches!(question, Question::StoppedCall(_)).then_some(CHOICES);

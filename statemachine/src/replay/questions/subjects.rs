@@ -5,13 +5,12 @@ use quorate_proto::question::{Breach, Question, StopCause};
 
 use super::notes;
 use crate::replay;
-use crate::shard::actions::plan::Plan;
-use crate::shard::questions::waivers::{self, Granted, Waiver};
-use crate::shard::run::advance::position;
+use crate::shard::effects::plan::Plan;
+use crate::shard::effects::waivers::{self, Granted, Place, Waiver};
 use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::event::Event;
-use crate::shard::run::gates::Facts;
-use crate::shard::run::head::StepHead;
+use crate::shard::run::facts::Facts;
+use crate::shard::run::head::{StepHead, position};
 use crate::store::Fatal;
 
 const SKIP: &str = "skip ";
@@ -25,7 +24,7 @@ pub(crate) fn ask(change: &mut Change, step: StepIndex, question: &Question) -> 
         notes::write(question)
     };
     escalate(change, step, note)?;
-    let waivers = waivers::asked_for(question, position(step)?, &change.head.steps[step]);
+    let waivers = waivers::asked_for(question, Place::of(Facts::of(change), step)?);
     let skip = question.stopped_action().filter(|_| question.can_skip()).map(|action| format!("{SKIP}{action}"));
     let subjects: Vec<_> = waivers.iter().filter_map(subject).chain(skip).collect();
     if !subjects.is_empty() {
@@ -47,7 +46,11 @@ fn subject(waiver: &Waiver) -> Option<String> {
         Waiver::Announcement { name, number } => Some(format!("announced {name} {number}")),
         Waiver::Schema { tool, schema, .. } => Some(format!("schema {tool} {schema}")),
         Waiver::PassedOver { step, attempt } => Some(format!("completed {step} {attempt}")),
-        Waiver::Expiry { .. } | Waiver::Accepted(_) | Waiver::EarlierEffects { .. } | Waiver::Answer(_) => None,
+        Waiver::Expiry { .. }
+        | Waiver::Accepted(_)
+        | Waiver::EarlierEffects { .. }
+        | Waiver::Answer(_)
+        | Waiver::Effects { .. } => None,
     }
 }
 

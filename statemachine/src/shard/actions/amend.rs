@@ -12,23 +12,24 @@ use quorate_proto::condition::at;
 use quorate_proto::tools::{ToolCall, ToolRules};
 use quorate_proto::{Code, Refusal, codec};
 
-use super::context::Context;
-use super::plan::{self, Action, Plan};
 use super::propose::Proposal;
-use super::state::State;
 use super::voiding::VoidedApprovals;
-use super::{completion, correction, judge, references, shown};
+use super::{completion, correction, shown};
 use crate::gates::following;
 use crate::replay;
+use crate::shard::effects::context::Context;
+use crate::shard::effects::effect::EffectState;
+use crate::shard::effects::plan::{self, Action, Plan};
+use crate::shard::effects::{event, judge, references};
 use crate::shard::refuse::{self, CommandError};
 use crate::shard::rules;
-use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::event::{Amendment, Correction, Shown, ToolEvent};
-use crate::shard::run::gates::{self, Facts};
+use crate::shard::run::facts::Facts;
+use crate::shard::run::gates;
+use crate::shard::run::head::position;
 use crate::shard::tools::conceal::ACTION_BYTES_MAX;
-use crate::shard::tools::event;
 use crate::store::Fatal;
 
 /// Maximum number of amendments in one run.
@@ -109,7 +110,7 @@ impl AmendableApproval {
             if !numbers.contains(&number) && needed.is_disjoint(&numbers) {
                 continue;
             }
-            if matches!(State::of(facts, &action.row)?, State::Called(..)) {
+            if EffectState::of(facts, &action.row)?.call().is_some() {
                 return Err(invalid(format!("The call of action {number} has begun, so nobody can change it.")));
             }
             numbers.insert(number);

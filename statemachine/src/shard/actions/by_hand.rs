@@ -6,34 +6,31 @@
 use std::collections::BTreeSet;
 
 use agentprocess::StepIndex;
-use agentprocess::json::Value;
 use quorate_proto::question::{Question, StopCause};
-use quorate_proto::tools::ToolCall;
 
-use super::make;
-use super::plan::{Action, ActionRow, Plan};
-use super::state::State;
 use crate::replay;
+use crate::shard::effects::calls::Calls;
+use crate::shard::effects::effect::{Effect, EffectState};
+use crate::shard::effects::ledger::Ledger;
+use crate::shard::effects::new_call::NewCall;
 use crate::shard::rules;
 use crate::shard::run::change::Change;
-use crate::shard::run::gates::Facts;
-use crate::shard::tools::Calls;
+use crate::shard::run::facts::Facts;
 use crate::store::Fatal;
 
 pub(crate) fn is_possible(change: &Change, step: StepIndex, number: u32) -> Result<bool, Fatal> {
-    let (facts, id) = (Facts::of(change), &change.process().steps[step].id);
-    let Some(action) = super::unfinished(facts, step, number)? else { return Ok(false) };
+    let ledger = Ledger::of(Facts::of(change))?;
+    let Some(action) = ledger.unfinished_action(step, number)? else { return Ok(false) };
     let rules = rules::tools(change.store, &change.head.org, &change.head.process)?;
     Ok(replay::BY_HAND.applies(change.store)?
-        && matches!(State::of(facts, &action.row)?, State::Open)
-        && rules.rule(id, &action.call.tool).is_some_and(|rule| rule.action().is_some())
+        && matches!(EffectState::of(ledger.facts, &action.row)?, EffectState::Open)
+        && ledger.rule(&rules, step, &action.call.tool).is_some()
         && Calls::in_change(change, step)?.rows.iter().all(|row| !row.details.is_unsettled))
 }
 
 /// Records that `person` made an action by hand after `question` stopped it. This must be the first event of the change.
 pub(crate) fn record(
     change: &mut Change,
-    step: StepIndex,
     number: u32,
     person: &str,
     reference: &str,
@@ -41,12 +38,7 @@ pub(crate) fn record(
 ) -> Result<(), Fatal> {
     let facts = Facts::of(change);
     let rules = rules::tools(change.store, &change.head.org, &change.head.process)?;
-    let action = Action::of(facts, number)?;
-    // A reference without a result stays as it was proposed.
-    let mut arguments = Value::from(action.call.arguments.clone());
-    make::resolve(facts, &mut arguments)?;
-    let call = ToolCall { arguments: arguments.as_object().cloned().unwrap_or_default(), ..action.call.clone() };
-    let mut new = make::new_call(change, &rules, &Plan::of(facts)?, step, &action, call, person)?;
+    let mut new = NewCall::of_effect(change, &Ledger::of(facts)?, &rules, &Effect::of(facts, number)?, person)?;
     if let Some((rule, Question::StoppedCall(stopped))) = new.rule.as_mut().zip(question)
         && replay::BY_HAND_NAMES_LIMITS.applies(change.store)?
     {
@@ -57,7 +49,5 @@ pub(crate) fn record(
         let limits: BTreeSet<_> = limits.cloned().collect();
         rule.stopped_by = (!limits.is_empty()).then(|| Vec::from_iter(limits)).into();
     }
-    let call = new.record(change, Some(reference.to_owned()))?;
-    ActionRow { call: Some(call), ..action.row }.store(change, number);
-    Ok(())
+    new.record(change, Some(reference.to_owned())).map(drop)
 }

@@ -8,17 +8,17 @@ use quorate_proto::released_texts::ACTIONS_ISSUE;
 use quorate_proto::tools::ToolRules;
 use quorate_views::texts::OR_ESCALATE;
 
-use super::plan::{Action, List, Plan};
-use super::state::State;
-use super::{judge, references, state};
 use crate::gates::following;
 use crate::replay;
+use crate::shard::effects::effect::EffectState;
+use crate::shard::effects::ledger::Ledger;
+use crate::shard::effects::plan::{Action, List, Plan};
+use crate::shard::effects::{event, judge, references};
 use crate::shard::rules;
-use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
-use crate::shard::run::gates::Facts;
-use crate::shard::tools::event;
+use crate::shard::run::facts::Facts;
+use crate::shard::run::head::position;
 use crate::store::Fatal;
 
 /// Why an agent cannot complete the step with this output and route.
@@ -29,18 +29,19 @@ pub(crate) fn issues(
     target: Option<Target>,
 ) -> Result<Vec<String>, Fatal> {
     let facts = Facts::of(change).with_work(step, output);
-    let (rules, plan) = (rules::tools(change.store, &change.head.org, &change.head.process)?, Plan::of(facts)?);
+    let (rules, ledger) = (rules::tools(change.store, &change.head.org, &change.head.process)?, Ledger::of(facts)?);
+    let plan = &ledger.plan;
     let mut issues = Vec::new();
     if let Some(draft) = plan.draft(&change.head, position(step)?) {
-        issues.extend(of_draft(facts, &rules, &plan, draft)?);
+        issues.extend(of_draft(facts, &rules, plan, draft)?);
     }
     if let Some(target) = target {
-        issues.extend(nothing_proposed(facts, &rules, &plan, step, target));
+        issues.extend(nothing_proposed(facts, &rules, plan, step, target));
     }
     // A test run makes no action.
     if !change.head.test {
         let queue = plan.queue(facts, step);
-        if let Some(number) = state::unfinished(facts, &queue)?.first() {
+        if let Some(number) = ledger.unfinished(step)?.first() {
             issues.push(format!("Action {number} is not done. Make it{OR_ESCALATE}"));
         }
         if queue.is_empty() && !required_tools(&rules, &facts.process.steps[step].id).is_empty() {
@@ -65,7 +66,7 @@ fn of_draft(facts: Facts<'_>, rules: &ToolRules, plan: &Plan, draft: &List) -> R
         if let Some(why) = references::check(&call.arguments.into(), &|action| earlier.contains(&action)) {
             // A finished action needs no result any more. It can refer to a corrected action of an earlier round.
             let is_exempt = replay::FINISHED_NEEDS_NO_RESULT.applies(facts.store())?;
-            if !(is_exempt && State::of(facts, &row)?.is_finished()) {
+            if !(is_exempt && EffectState::of(facts, &row)?.is_finished()) {
                 issues.push(format!("Withdraw action {number}. {why}"));
             }
         }
@@ -112,12 +113,13 @@ pub(super) fn required_tools<'a>(rules: &'a ToolRules, made_in: &str) -> Vec<&'a
 /// Records the actions that a just completed step has fixed, and the tools of those that it has not made.
 pub(crate) fn record(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
     let facts = Facts::of(change);
-    let (rules, plan) = (rules::tools(change.store, &change.head.org, &change.head.process)?, Plan::of(facts)?);
+    let (rules, ledger) = (rules::tools(change.store, &change.head.org, &change.head.process)?, Ledger::of(facts)?);
+    let plan = &ledger.plan;
     let own = plan.fixed(facts).into_iter().find(|(proposer, _)| *proposer == step);
     let actions: Vec<_> = own.into_iter().flat_map(|(_, list)| list.numbers()).collect();
     let queue = plan.queue(facts, step);
     let mut omitted = BTreeSet::new();
-    for number in state::unfinished(facts, &queue)? {
+    for number in ledger.unfinished(step)? {
         omitted.insert(Action::of(facts, number)?.call.tool);
     }
     if queue.is_empty() {

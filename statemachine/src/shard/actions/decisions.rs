@@ -6,13 +6,12 @@ use agentprocess::json::{Value, canonical};
 use agentprocess::truncate_for_issue;
 use quorate_proto::tools::{ToolRule, ToolRules};
 use quorate_proto::views::{self, AttributedAmendment, Replacement};
-use quorate_views::actions;
-use quorate_views::{Raw, View};
+use quorate_views::{Raw, View, actions};
 
-use super::context::{Context, RecordedAmendment};
-use super::plan::{Action, Plan};
+use crate::shard::effects::context::{Context, RecordedAmendment};
+use crate::shard::effects::plan::{Action, Plan};
 use crate::shard::run::event::{Amendment, Correction};
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::shard::tools::timeline::numbers;
 use crate::store::Fatal;
 

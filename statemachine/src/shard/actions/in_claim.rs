@@ -8,12 +8,13 @@ use quorate_proto::tools::{ToolRule, ToolRules};
 use quorate_views::Raw;
 use quorate_views::claim::{ActionDecision, DecidedAction, OpenAction, StepActions};
 
-use super::context::{Context, RecordedAmendment};
-use super::plan::{Action, Plan};
-use super::{secrets, state};
+use super::secrets;
+use crate::shard::effects::context::{Context, RecordedAmendment};
+use crate::shard::effects::ledger::Ledger;
+use crate::shard::effects::plan::{Action, Plan};
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::event::{Event, Record, ToolEvent};
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::store::Fatal;
 
 /// Maximum size of the arguments in all decisions of a claim. Further actions have only their number and their tool.
@@ -25,7 +26,8 @@ const AMENDMENTS_MAX: usize = 20;
 pub(crate) fn of_claim(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Result<Option<StepActions>, Fatal> {
     let step = position as StepIndex;
     let id = &facts.process.steps[step].id;
-    let queue = Plan::of(facts)?.queue(facts, step);
+    let ledger = Ledger::of(facts)?;
+    let queue = ledger.queue(step);
     if rules.actions().next().is_none() && queue.is_empty() {
         return Ok(None);
     }
@@ -40,7 +42,7 @@ pub(crate) fn of_claim(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Re
     };
     if rules.makes_actions(id) || !queue.is_empty() {
         let mut make = Vec::new();
-        for number in state::unfinished(facts, if facts.head.test { &[] } else { &queue })? {
+        for number in ledger.unfinished(step)?.into_iter().filter(|_| !facts.head.test) {
             make.push(OpenAction { action: number, tool: Action::of(facts, number)?.call.tool });
         }
         view.make = Some(make);

@@ -1,63 +1,33 @@
 //! Calls that an agent proposes, a person approves, and a later step makes (ACTIONS, `docs/contributors/adr/actions.md`).
 //!
 //! For example, the agent of `assess` calls `shop/refund` with 4,800. The shard stores that call as action 1 ([`propose`]), and the
-//! accepted submission fixes it ([`completion`]). The gate of `pay` finds it above the threshold ([`judge`]), so the run must go through
+//! accepted submission fixes it ([`completion`]). The gate of `pay` finds it above the threshold, so the run must go through
 //! the approval, whose work item records that it shows action 1 ([`shown`]). The agent of `pay` then asks for action 1, and gets the
-//! stored arguments ([`make`]). From there on, it is a call like any other in the [journal](super::tools).
+//! stored arguments if the [ledger](super::effects) admits it. From there on, it is a call like any other in the [journal](super::tools).
 
 pub(crate) mod amend;
 pub(crate) mod by_hand;
-pub mod comparison;
 pub(crate) mod completion;
-pub mod context;
 pub mod correction;
 pub(crate) mod decisions;
-pub(crate) mod effects;
-mod expiry;
 pub(crate) mod in_claim;
-pub(crate) mod judge;
-pub(crate) mod lineage;
-pub(crate) mod make;
 mod names;
-pub mod plan;
 pub(crate) mod propose;
-pub(crate) mod references;
 pub mod secrets;
-mod sentences;
 pub(crate) mod shown;
 pub(crate) mod skip;
-pub(crate) mod state;
-pub(crate) mod tiers;
 pub mod view;
 mod voiding;
 
 use agentprocess::StepKind;
 
-use self::plan::Plan;
+use super::effects::context;
+use super::effects::plan::Plan;
 use super::questions::ask;
 use super::run::change::Change;
-use super::run::gates::Facts;
+use super::run::facts::Facts;
 use super::run::head::StepState;
 use crate::store::Fatal;
-
-/// The action with this number, if the step still has to make it.
-pub(crate) fn unfinished(facts: Facts<'_>, step: usize, number: u32) -> Result<Option<plan::Action>, Fatal> {
-    if !Plan::of(facts)?.queue(facts, step).contains(&number) {
-        return Ok(None);
-    }
-    let action = plan::Action::of(facts, number)?;
-    Ok((!state::State::of(facts, &action.row)?.is_finished()).then_some(action))
-}
-
-pub(crate) fn any_unfinished(facts: Facts<'_>, queue: &[u32]) -> Result<bool, Fatal> {
-    // The last action is nearly always the last to finish.
-    for number in queue.iter().rev() {
-        if !state::State::of_number(facts, *number)?.is_finished() {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
 
 /// Follows each change of a run, so that no way to end a claim or to open an approval is forgotten.
 pub(crate) fn after_change(change: &mut Change) -> Result<(), Fatal> {

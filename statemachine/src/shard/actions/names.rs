@@ -13,7 +13,7 @@ use quorate_views::actions::Name;
 
 use crate::shard::run::data;
 use crate::shard::run::event::{Event, Record, ToolEvent};
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::store::Fatal;
 
 const DEPTH_MAX: usize = 32;

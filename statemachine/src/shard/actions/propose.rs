@@ -1,24 +1,24 @@
 //! Adds a call to the draft of its step, or takes it out again.
 
 use agentprocess::StepIndex;
-use agentprocess::json::{Value, canonical};
+use agentprocess::json::Value;
 use quorate_proto::codec;
 use quorate_proto::tools::{ToolCall, ToolRules, Try};
 use quorate_views::texts::OR_ESCALATE;
-use sha2::{Digest, Sha256};
 
-use super::plan::{self, Action, ActionRow, List, Plan};
-use super::{judge, lineage, references};
 use crate::replay;
-use crate::shard::run::advance::position;
+use crate::shard::effects::admit::direct::misplaced_key;
+use crate::shard::effects::calls::WHOLE_CLAIM;
+use crate::shard::effects::identity::CallCopy;
+use crate::shard::effects::lineage::StandIns;
+use crate::shard::effects::objection::Objection;
+use crate::shard::effects::plan::{self, Action, ActionRow, List, Plan};
+use crate::shard::effects::{event, judge, references};
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
-use crate::shard::run::gates::Facts;
-use crate::shard::storage::keys::Key;
-use crate::shard::tools::calls::WHOLE_CLAIM;
+use crate::shard::run::facts::Facts;
+use crate::shard::run::head::position;
 use crate::shard::tools::conceal::ACTION_BYTES_MAX;
-use crate::shard::tools::objection::Objection;
-use crate::shard::tools::{check, event};
 use crate::store::Fatal;
 
 /// Maximum number of actions in all drafts and fixed lists of a run.
@@ -55,8 +55,7 @@ pub(crate) fn add(
     if let Some(advice) = too_large(facts, &plan, &draft, call) {
         return Ok(Err(Objection::TooLarge { advice }));
     }
-    let malformed =
-        check::misplaced_key(bound.rule, call, in_try).or_else(|| references::check(&arguments, &is_earlier));
+    let malformed = misplaced_key(bound.rule, call, in_try).or_else(|| references::check(&arguments, &is_earlier));
     if let Some(advice) = malformed {
         return Ok(Err(Objection::Malformed { advice }));
     }
@@ -66,19 +65,26 @@ pub(crate) fn add(
     }
 
     let mut proposal = Proposal { proposed_in: own, made_in, call: call.clone(), schema, copy: 1 };
-    let successors = lineage::called_successors(facts)?;
-    let present = |number| successors.get(&number).copied().unwrap_or(number);
-    let proposed = proposal.number(change, &mut plan, |number| is_program && is_earlier(present(number)))?;
-    let number = present(proposed);
+    let stand_ins = StandIns::of(facts, &draft)?;
+    let is_taken = |number| is_program && is_earlier(stand_ins.present(number)) && stand_ins.original(number).is_none();
+    let proposed = proposal.number(change, &mut plan, is_taken)?;
+    let number = stand_ins.present(proposed);
     // The same call can have its keys in another order, and people may have approved the one in the list of another step.
     let is_fixed = plan.fixed_for(Facts::of(change), |_| true).contains(&number);
     if number != proposed || (is_fixed && replay::APPROVED_KEY_ORDER.applies(change.store)?) {
-        let Action { call, copy, .. } = Action::of(Facts::of(change), number)?;
-        proposal = Proposal { call, copy, ..proposal };
+        proposal = proposal.as_before(Facts::of(change), number)?;
     }
-    if !is_earlier(number) {
+    // The agent proposes a corrected call, too. So its earlier proposal was meant as another effect.
+    if let Some(original) = stand_ins.original(proposed) {
+        for (listed, _) in draft.actions.iter_mut().filter(|(listed, _)| *listed == number) {
+            *listed = original;
+        }
+        proposal.as_before(Facts::of(change), original)?.record(change, original)?;
+    }
+    if !draft.actions.contains(&(number, made_in)) {
         draft.actions.push((number, made_in));
     }
+    stand_ins.note(change, proposed, number)?;
     plan.lists.insert(own, draft);
     proposal.record(change, number)?;
     plan.store(change);
@@ -102,23 +108,23 @@ impl Proposal {
         plan: &mut Plan,
         is_taken: impl Fn(u32) -> bool,
     ) -> Result<u32, Fatal> {
-        let text = canonical(&self.call.arguments.clone().into());
-        loop {
-            let digest = Sha256::digest(format!("{} {} {}\n{text}", self.made_in, self.copy, self.call.tool));
-            let key = Key::ActionNumber { run: change.head.run, digest: std::array::from_fn(|index| digest[index]) };
-            let number = Facts::of(change).row(&key)?.unwrap_or(plan.last + 1);
-            if !is_taken(number) {
-                plan.last = plan.last.max(number);
-                change.rows.put(&key, codec::encode(&number));
-                return Ok(number);
-            }
-            self.copy += 1;
-        }
+        let copy = CallCopy::first_free(Facts::of(change), self.made_in, &self.call, is_taken)?;
+        let number = copy.action.unwrap_or(plan.last + 1);
+        plan.last = plan.last.max(number);
+        copy.give_to(change, number);
+        self.copy = copy.number;
+        Ok(number)
+    }
+
+    /// This proposal with the call that an action has already.
+    fn as_before(&self, facts: Facts<'_>, number: u32) -> Result<Self, Fatal> {
+        let Action { call, copy, .. } = Action::of(facts, number)?;
+        Ok(Self { call, copy, schema: self.schema.clone(), ..*self })
     }
 
     pub(super) fn record(self, change: &mut Change, number: u32) -> Result<(), Fatal> {
         let Self { proposed_in, made_in, call, schema, copy } = self;
-        let earlier: Option<ActionRow> = Facts::of(change).row(&Key::Action { run: change.head.run, number })?;
+        let earlier = ActionRow::find(Facts::of(change), number)?;
         let proposed = change.next_place()?;
         let id = change.process().steps[made_in as StepIndex].id.clone();
         change.emit(event(proposed_in, ToolEvent::Proposed { action: number, call, copy, made_in: id, schema }))?;

@@ -12,18 +12,20 @@ use quorate_proto::question::Question;
 use quorate_proto::released_texts::{ACTION, GETS_RECEIPT, HEADING, MAY_CALL, MORE_CALLS, NO_ACTION, QUESTION_HEADING};
 use quorate_proto::tools::{Approved, ToolRule, ToolRules};
 
-use super::context::Context;
-use super::plan::{Action, Plan};
 use super::secrets;
-use super::state::{self, State};
 use crate::gates::following;
 use crate::replay;
+use crate::shard::effects::calls::Calls;
+use crate::shard::effects::context::Context;
+use crate::shard::effects::effect::EffectState;
+use crate::shard::effects::event;
+use crate::shard::effects::ledger::Ledger;
+use crate::shard::effects::plan::{Action, Plan};
 use crate::shard::rules;
-use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Shown, ToolEvent};
-use crate::shard::run::gates::Facts;
-use crate::shard::tools::{Calls, event};
+use crate::shard::run::facts::Facts;
+use crate::shard::run::head::position;
 use crate::store::Fatal;
 
 /// Maximum length of what is appended to the text of a work item.
@@ -54,7 +56,7 @@ pub(super) fn record_question(
         return Ok(false);
     }
     let (facts, rules) = (Facts::of(change), rules::tools(change.store, &change.head.org, &change.head.process)?);
-    let mut shown = of_question(facts, &rules, plan, step, item, question)?;
+    let mut shown = of_question(facts, &rules, step, item, question)?;
     if shown.actions.is_empty() && shown.rules.is_empty() {
         return Ok(false);
     }
@@ -89,7 +91,6 @@ fn masks_by_unconfirmed_definition(facts: Facts<'_>, shown: &Shown, question: &Q
 pub(super) fn of_question(
     facts: Facts<'_>,
     rules: &ToolRules,
-    plan: &Plan,
     step: StepIndex,
     item: u32,
     question: &Question,
@@ -105,8 +106,9 @@ pub(super) fn of_question(
         Question::CallsBeforeBlock {}
         | Question::ChangedTool { .. }
         | Question::PassedOverAction { .. }
+        | Question::PassedOverCall { .. }
         | Question::ExpiredApproval { .. }
-        | Question::Restored { .. } => state::unfinished(facts, &plan.queue(facts, step))?,
+        | Question::Restored { .. } => Ledger::of(facts)?.unfinished(step)?,
     };
     let id = &facts.process.steps[step].id;
     let mut shown = ToolRules::default();
@@ -169,28 +171,6 @@ pub(super) fn at_present(
     Shown { item, actions, rules: shown, limits_tools: !rules.steps.is_empty(), text: None }
 }
 
-/// What was shown by each approval that counts, and that the gate of the step or `named` has. An approval is missing here if the process had
-/// no rules for calls until it was given, or if it was given below feature level 5.
-pub(crate) fn of_approvals(
-    facts: Facts<'_>,
-    gates: &Gates,
-    step: &str,
-    named: &BTreeSet<String>,
-) -> Result<Vec<(String, Shown)>, Fatal> {
-    let plan = Plan::of(facts)?;
-    let needed = gates.get(step).into_iter().flatten().flat_map(Need::ids);
-    let mut found = Vec::new();
-    for id in needed.chain(named.iter().map(String::as_str)).collect::<BTreeSet<_>>() {
-        if let Some(approval) = facts.process.step_index(id)
-            && let Some(item) = plan.items_of(approval).next()
-            && facts.counts(approval)?
-        {
-            found.extend(plan.shown(facts.journal, item)?.map(|shown| (id.to_owned(), shown)));
-        }
-    }
-    Ok(found)
-}
-
 /// A rule of `tools` or `receipts` that an approval shows. A receipt has no tool.
 pub(super) struct BoundCall<'a> {
     pub(super) step: &'a str,
@@ -241,7 +221,7 @@ fn text(
         let Action { row, call, .. } = Action::of(facts, *number)?;
         let note = if earlier.contains(number) {
             " (earlier, and no longer proposed)"
-        } else if State::of(facts, &row)?.is_finished() {
+        } else if EffectState::of(facts, &row)?.is_finished() {
             " (finished before, and not made again)"
         } else {
             ""

@@ -17,27 +17,28 @@ use quorate_views::objection::{Objection, Reason};
 use quorate_views::{Fields as _, Lenient as _, Raw};
 
 use super::amend::AmendableApproval;
-use super::context::Context;
 use super::decisions::Round;
-use super::effects::{self, Takeover};
 use super::names::Names;
-use super::plan::{Action, ActionRow, Plan};
+use super::secrets;
 use super::shown::{self, BoundCall};
-use super::state::State;
 use super::voiding::VoidedApprovals;
-use super::{expiry, judge, references, secrets};
+use crate::shard::effects::context::Context;
+use crate::shard::effects::effect::EffectState;
+use crate::shard::effects::expiry::Validity;
+use crate::shard::effects::ledger::Ledger;
+use crate::shard::effects::plan::{Action, ActionRow, List, Plan};
+use crate::shard::effects::takeovers::{self, Takeover};
+use crate::shard::effects::{judge, references, results};
 use crate::shard::people::four_eyes;
 use crate::shard::questions::ask;
-use crate::shard::questions::waivers::Waivers;
 use crate::shard::rules;
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::event::Shown;
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::shard::run::head::StepState;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::read;
-use crate::shard::tools::conceal;
 use crate::shard::tools::masking::Secrets;
 use crate::store::{Fatal, Read};
 
@@ -81,7 +82,7 @@ pub fn of_runs(
 struct View<'a> {
     facts: Facts<'a>,
     at: Timestamp,
-    plan: Plan,
+    ledger: Ledger<'a>,
     rules: ToolRules,
     context: Context,
     definitions: Object,
@@ -104,7 +105,8 @@ impl<'a> View<'a> {
         let rules = rules::tools(facts.store(), &facts.head.org, &facts.head.process)?;
         let mut takeovers = BTreeMap::new();
         for (step, _) in facts.process.steps.iter().enumerate().filter(|(_, step)| rules.makes_actions(&step.id)) {
-            takeovers.extend(effects::takeovers(facts, step)?);
+            let of_step = Takeover::all(facts, step)?;
+            takeovers.extend(takeovers::by_action(&of_step).into_iter().map(|(number, it)| (number, it.clone())));
         }
         Ok(Self {
             rules,
@@ -117,14 +119,14 @@ impl<'a> View<'a> {
             result_bytes_max: RESULT_BYTES_MAX,
             facts,
             at,
-            plan,
+            ledger: Ledger { facts, plan },
             context,
         })
     }
 
     /// Adds what the run knows around its actions.
     fn add_context(&mut self, view: &mut Actions) -> Result<(), Fatal> {
-        let listed: BTreeSet<_> = self.plan.fixed_for(self.facts, |_| true).into_iter().collect();
+        let listed: BTreeSet<_> = self.ledger.plan.fixed_for(self.facts, |_| true).into_iter().collect();
         let left_out: Vec<_> = self.round.left_out.difference(&listed).copied().collect();
         view.left_out = self.actions(&left_out, None, None)?;
         let mut refused = Vec::new();
@@ -168,9 +170,10 @@ impl<'a> View<'a> {
 
     /// Returns the number of the run's actions, and their view.
     fn of_run(&mut self) -> Result<(usize, Actions), Fatal> {
-        let mut listed = self.plan.fixed_for(self.facts, |_| true);
-        let drafts = self.plan.lists.keys().filter_map(|position| self.plan.draft(self.facts.head, *position));
-        listed.extend(drafts.flat_map(super::plan::List::numbers).collect::<Vec<_>>());
+        let mut listed = self.ledger.plan.fixed_for(self.facts, |_| true);
+        let drafts =
+            self.ledger.plan.lists.keys().filter_map(|position| self.ledger.plan.draft(self.facts.head, *position));
+        listed.extend(drafts.flat_map(List::numbers).collect::<Vec<_>>());
         let mut seen = BTreeSet::new();
         listed.retain(|number| seen.insert(*number));
         let numbers = [self.begun_besides(&listed)?, listed].concat();
@@ -188,11 +191,11 @@ impl<'a> View<'a> {
     fn of_item(&mut self, item: u32) -> Result<(usize, Actions), Fatal> {
         let Facts { process, head, journal, .. } = self.facts;
         let open = head.open_item(item).map(|(step, _)| step);
-        let step = open.or(self.plan.shown.get(&item).map(|(position, _)| *position as StepIndex));
+        let step = open.or(self.ledger.plan.shown.get(&item).map(|(position, _)| *position as StepIndex));
         if let Some(step) = step.filter(|step| !matches!(process.steps[*step].kind, StepKind::Approve { .. })) {
             return self.of_question(step, item, open.is_some());
         }
-        let shown = match (self.plan.shown(journal, item)?, open) {
+        let shown = match (self.ledger.plan.shown(journal, item)?, open) {
             (Some(shown), _) => shown,
             // It has opened without rules, or below feature level 5, so the present rules decide.
             (None, Some(step)) => {
@@ -201,8 +204,8 @@ impl<'a> View<'a> {
             }
             (None, None) => return Ok((0, Actions::default())),
         };
-        let previous = step.and_then(|step| self.plan.items_of(step).find(|earlier| *earlier < item));
-        let previous = previous.map(|item| self.plan.shown(journal, item)).transpose()?.flatten();
+        let previous = step.and_then(|step| self.ledger.plan.items_of(step).find(|earlier| *earlier < item));
+        let previous = previous.map(|item| self.ledger.plan.shown(journal, item)).transpose()?.flatten();
         let before: BTreeSet<_> = previous.iter().flat_map(|shown| &shown.actions).copied().collect();
         let present: BTreeSet<_> = shown.actions.iter().copied().collect();
         let replaced: Vec<_> =
@@ -222,7 +225,7 @@ impl<'a> View<'a> {
             view.reasons = self.reasons(Some(&process.steps[step].id))?;
             view.unseen_tools =
                 shown::unseen_tools(process, &self.rules, step).into_iter().map(str::to_owned).collect();
-            let voiding = VoidedApprovals::of(self.facts, &self.plan, &present)?;
+            let voiding = VoidedApprovals::of(self.facts, &self.ledger.plan, &present)?;
             let ids = |steps: &[StepIndex]| steps.iter().map(|step| process.steps[*step].id.clone()).collect();
             view.voids = ids(&voiding.given);
             view.returns_to = ids(&voiding.before(self.facts, step));
@@ -242,10 +245,10 @@ impl<'a> View<'a> {
             self.definitions.remove(tool);
             self.unconfirmed_tool = Some(tool.to_owned());
         }
-        let shown = match (self.plan.shown(self.facts.journal, item)?, &question) {
+        let shown = match (self.ledger.plan.shown(self.facts.journal, item)?, &question) {
             (Some(shown), _) => shown,
             // It was asked below feature level 6.
-            (None, Some(question)) => shown::of_question(self.facts, &self.rules, &self.plan, step, item, question)?,
+            (None, Some(question)) => shown::of_question(self.facts, &self.rules, step, item, question)?,
             (None, None) => return Ok((0, Actions::default())),
         };
         let mut earlier = question.as_ref().map_or_default(Question::earlier_actions);
@@ -261,21 +264,22 @@ impl<'a> View<'a> {
     }
 
     /// Whether the step would ask a person again before the call of this action.
-    fn is_expired(&self, row: &ActionRow, tool: &str) -> Result<bool, Fatal> {
-        let step = row.made_in as StepIndex;
+    fn is_expired(&self, action: &Action) -> Result<bool, Fatal> {
+        let step = action.row.made_in as StepIndex;
         let state = &self.facts.head.steps[step];
-        let rule = self.rules.rule(&self.facts.process.steps[step].id, tool).and_then(ToolRule::action);
-        let is_reached = state.is_open() && state.state != Some(StepState::Blocked);
-        let Some(rule) = rule.filter(|rule| is_reached && rule.valid_for.is_some()) else { return Ok(false) };
-        let waivers = Waivers::of(self.facts, &self.plan, step)?;
-        Ok(expiry::first_expired(self.facts, rule, &waivers, row, self.at)?.is_some())
+        if !state.is_open() || state.state == Some(StepState::Blocked) {
+            return Ok(false);
+        }
+        let validities = Validity::all(&self.ledger, &self.rules, &self.ledger.waivers(step)?, action)?;
+        Ok(validities.iter().any(|validity| validity.is_over(self.at)))
     }
 
     /// Returns the begun actions other than these, including those that a person may have made by hand.
     fn begun_besides(&self, numbers: &[u32]) -> Result<Vec<u32>, Fatal> {
         let known: BTreeSet<_> = numbers.iter().collect();
         let mut begun = Vec::new();
-        for number in (1..=self.plan.last).filter(|number| self.bytes_left.is_some() && !known.contains(number)) {
+        for number in (1..=self.ledger.plan.last).filter(|number| self.bytes_left.is_some() && !known.contains(number))
+        {
             let is_begun = ActionRow::of(self.facts, number)?.call.is_some() || self.takeovers.contains_key(&number);
             begun.extend(is_begun.then_some(number));
         }
@@ -299,31 +303,35 @@ impl<'a> View<'a> {
             return Ok(Vec::new());
         }
         let facts = self.facts;
-        let fixed: BTreeSet<_> = self.plan.fixed_for(facts, |_| true).into_iter().collect();
-        let drafts = self.plan.lists.keys().filter_map(|position| self.plan.draft(facts.head, *position));
-        let drafted: BTreeSet<_> = drafts.flat_map(super::plan::List::numbers).collect();
+        let fixed: BTreeSet<_> = self.ledger.plan.fixed_for(facts, |_| true).into_iter().collect();
+        let drafts = self.ledger.plan.lists.keys().filter_map(|position| self.ledger.plan.draft(facts.head, *position));
+        let drafted: BTreeSet<_> = drafts.flat_map(List::numbers).collect();
         let open = shown.and_then(|shown| facts.head.open_item(shown.item));
         let amendable = open.map(|(step, _)| AmendableApproval::of(facts, step)).transpose()?.flatten();
         let mut all = Vec::new();
         for number in numbers {
             let action = Action::of(facts, *number)?;
             let correctable = amendable.as_ref().map_or_default(|item| item.correctable(facts, &action));
-            let Action { row, call, .. } = action;
+            let Action { row, call, .. } = &action;
             let [proposed_in, made_in] = [row.proposed_in, row.made_in].map(|it| &facts.process.steps[it as usize].id);
-            let state = State::of(facts, &row)?;
-            let takeover = self.takeovers.get(number).filter(|_| matches!(state, State::Open)).cloned();
+            let state = EffectState::of(facts, row)?;
+            let takeover = self.takeovers.get(number).filter(|_| matches!(state, EffectState::Open)).cloned();
             let is_passed = facts.head.steps[row.made_in as usize].state == Some(StepState::Done);
             let name = match state {
-                State::Open if self.round.left_out.contains(number) && !fixed.contains(number) => "left_out",
-                State::Open if facts.head.ended.is_some() => "not_made",
-                State::Open if drafted.contains(number) && !fixed.contains(number) => "proposed",
-                State::Open if is_passed || !fixed.contains(number) => "not_made",
-                State::Open if self.is_expired(&row, &call.tool)? => "expired",
-                State::Open | State::Skipped | State::Called(..) => state.name(facts, &row),
+                EffectState::Open if self.round.left_out.contains(number) && !fixed.contains(number) => "left_out",
+                EffectState::Open if facts.head.ended.is_some() => "not_made",
+                EffectState::Open if drafted.contains(number) && !fixed.contains(number) => "proposed",
+                EffectState::Open if is_passed || !fixed.contains(number) => "not_made",
+                EffectState::Open if self.is_expired(&action)? => "expired",
+                EffectState::Open
+                | EffectState::Running(_)
+                | EffectState::Maybe(_)
+                | EffectState::Done(_)
+                | EffectState::Skipped => state.name(),
             };
             let rule = shown.map_or(&self.rules, |shown| &shown.rules).rule(made_in, &call.tool);
             let rule = rule.and_then(ToolRule::action);
-            let call = self.call(call, rule);
+            let call = self.call(action.call, rule);
             let arguments = Value::from(call.arguments.clone());
             let mut view = ActionView {
                 action: *number,
@@ -334,16 +342,16 @@ impl<'a> View<'a> {
                 needs: references::needed(&arguments).into_iter().collect(),
                 correctable,
                 corrected: self.round.corrections_of(*number),
-                passed_over: takeover.map(|Takeover { by, at }| PassedOver { by, at: at.to_string() }),
+                passed_over: takeover.map(|Takeover { by, at, .. }| PassedOver { by, at: at.to_string() }),
                 is_new: before.map(|before| !before.contains(number)),
                 ..call
             };
-            if let State::Called(call, _) = state {
+            if let Some(call) = state.call() {
                 let mut result = state.result(facts)?;
                 if let Some(result) = &mut result {
-                    conceal::cut(result, self.result_bytes_max);
+                    results::cut(result, self.result_bytes_max);
                 }
-                view.call = Some(call);
+                view.call = Some(call.number);
                 view.result_cut = result.as_ref().is_some_and(|result| result.is_cut);
                 view.result = Raw::new(result.map(|result| result.text));
             }
@@ -383,14 +391,15 @@ impl<'a> View<'a> {
     /// Returns why one approval, or each, is needed. A draft counts as if it were submitted.
     fn reasons(&self, approval: Option<&str>) -> Result<Vec<Reason>, Fatal> {
         let nothing = Object::new();
-        let mut drafts = self.plan.lists.keys().filter(|step| self.plan.draft(self.facts.head, **step).is_some());
+        let mut drafts =
+            self.ledger.plan.lists.keys().filter(|step| self.ledger.plan.draft(self.facts.head, **step).is_some());
         let facts = drafts.next().map_or(self.facts, |step| self.facts.with_work(*step as StepIndex, &nothing));
-        let lists = self.plan.fixed(facts);
+        let lists = self.ledger.plan.fixed(facts);
         let steps: BTreeSet<_> =
             lists.iter().flat_map(|(_, list)| &list.actions).map(|(_, made_in)| *made_in).collect();
         let mut all = Vec::new();
         for made_in in steps.into_iter().filter(|_| self.bytes_left.is_some()) {
-            for reason in judge::judgement(facts, &self.rules, &self.plan, made_in as StepIndex)?.reasons {
+            for reason in judge::judgement(facts, &self.rules, &self.ledger.plan, made_in as StepIndex)?.reasons {
                 if approval.is_none_or(|approval| approval == reason.approval) {
                     all.push(reason);
                 }

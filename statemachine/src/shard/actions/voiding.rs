@@ -7,16 +7,16 @@ use std::collections::BTreeSet;
 
 use agentprocess::{StepIndex, StepKind};
 
-use super::plan::Plan;
 use crate::gates::following;
+use crate::shard::effects::calls::{CallKind, Calls};
+use crate::shard::effects::plan::Plan;
 use crate::shard::people::choosers;
 use crate::shard::people::four_eyes::is_approval;
-use crate::shard::run::advance::{position, reach};
+use crate::shard::run::advance::reach;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::Event;
-use crate::shard::run::gates::Facts;
-use crate::shard::run::head::StepState;
-use crate::shard::tools::calls::{CallKind, Calls};
+use crate::shard::run::facts::Facts;
+use crate::shard::run::head::{StepState, position};
 use crate::store::Fatal;
 
 pub(super) struct VoidedApprovals {

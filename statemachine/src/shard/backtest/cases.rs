@@ -10,16 +10,15 @@ use quorate_proto::{Claim, RunId, RunRevision};
 use quorate_views::record::{self, StepDecision};
 use quorate_views::{Fields, Raw};
 
-use crate::shard::read;
-use crate::shard::run::advance::position;
 use crate::shard::run::data;
 use crate::shard::run::event::{Event, JournalRow, Record, ToolEvent, WorkRecord};
+use crate::shard::run::head::position;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::submission::blind;
 use crate::shard::timeline::step_id;
 use crate::shard::tools::timeline::call_event;
-use crate::shard::view;
+use crate::shard::{read, view};
 use crate::store::{Fatal, Read};
 
 /// A run gives its latest results, until they have this size.

@@ -9,6 +9,7 @@ use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::call_state::CallNews;
 use quorate_proto::controls::Controls;
+use quorate_proto::limits::Clearance;
 use quorate_proto::shard::Submission;
 use quorate_proto::tools::{CallOutcome, ToolCall, Try};
 use quorate_proto::{Claim, FeatureLevels, RunId, codec};
@@ -17,17 +18,22 @@ use quorate_views::record::{self, StepDecision};
 use quorate_views::run::{Data, StepEntry};
 use quorate_views::{Lenient as _, View as _};
 
-use crate::shard::actions::{judge, propose};
+use crate::shard::actions::propose;
+use crate::shard::effects::admit::{Verdict, admit};
+use crate::shard::effects::candidate::{Candidate, Request};
+use crate::shard::effects::identity::identity;
+use crate::shard::effects::judge;
+use crate::shard::effects::new_call::NewCall;
 use crate::shard::refuse::CommandError;
-use crate::shard::run::advance::{complete, position};
+use crate::shard::run::advance::complete;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, Record, Started, WorkRecord};
+use crate::shard::run::facts::Facts;
 use crate::shard::run::gates;
+use crate::shard::run::head::position;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::rows::Definition;
 use crate::shard::submission::accept::{SubmittedWork, accept};
-use crate::shard::tools::check::{self, Permission};
-use crate::shard::tools::{Calls, conceal};
 use crate::shard::view;
 use crate::store::{Fatal, MemoryStore, Store as _};
 
@@ -81,7 +87,6 @@ pub struct Trial<'a> {
     draft: &'a Draft,
     change: Change<'a>,
     claim: Claim,
-    calls: Calls,
 }
 
 impl<'a> Trial<'a> {
@@ -126,8 +131,7 @@ impl<'a> Trial<'a> {
         let claim =
             Claim { run, step: position(draft.step)?, number: 1, holder: AGENT.to_owned(), key: 0, expires: at };
         change.emit(Event::Claimed { step: claim.step, holder: AGENT.to_owned(), expires: at })?;
-        let calls = Calls::empty(run, claim.step, true);
-        Ok(Self { draft, change, claim, calls })
+        Ok(Self { draft, change, claim })
     }
 
     /// The claim of the case, with the step, the body and the tools of the draft.
@@ -154,39 +158,48 @@ impl<'a> Trial<'a> {
     /// Returns a call's identity, which is equal for two calls that a shard treats as one.
     pub fn identity(&self, call: &ToolCall, may_write: bool) -> String {
         let rule = self.draft.controls.tools.rule(&self.change.process().steps[self.draft.step].id, &call.tool);
-        conceal::identity((self.claim.run, self.claim.step), call, rule.filter(|_| may_write))
+        identity((self.claim.run, self.claim.step), call, rule.filter(|_| may_write))
     }
 
     /// Whether the `reads_if` of an action says so.
     pub fn only_reads(&self, call: &ToolCall) -> Result<bool, Fatal> {
-        let (rules, id) = (&self.draft.controls.tools, &self.change.process().steps[self.draft.step].id);
-        let of_others = || rules.actions().find(|bound| bound.tool == call.tool && !rules.steps.contains_key(id));
-        let Some(bound) = rules.proposal(id, &call.tool).or_else(of_others) else { return Ok(false) };
-        judge::only_reads(gates::Facts::of(&self.change), bound.action, call)
+        judge::only_reads(Facts::of(&self.change), &self.draft.controls.tools, self.draft.step, call)
     }
 
     /// Begins a call in the trial. If the call is made, it ends with `outcome`.
     pub fn begin_call(&mut self, call: &ToolCall, in_try: Try, outcome: CallOutcome) -> Result<TrialCall, Fatal> {
-        match check::permission(&self.change, &self.draft.controls.tools, &self.calls, call, Some(in_try))? {
-            Permission::Make(mut row) => {
+        let (rules, step) = (&self.draft.controls.tools, self.draft.step);
+        let lacking_approval = gates::lacking_at(&self.change, step)?.into_iter().next();
+        let clearance = &Clearance::default();
+        let request = Request { step, claim: self.claim.number, clearance, lacking_approval, recounting: [].into() };
+        let Some(candidate) = Candidate::of_call(&self.change, rules, request, call, Some(in_try))? else {
+            let proposed = propose::add(&mut self.change, rules, step, call, Some(in_try), None)?;
+            return Ok(proposed.map_or_else(|objection| TrialCall::Refused(objection.for_model()), TrialCall::Proposed));
+        };
+        let verdict = admit(&candidate);
+        let NewCall { mut calls, mut row, .. } = candidate.new;
+        let answer = match verdict {
+            Verdict::Begin(_) => {
                 row.learn(CallNews::Ended(outcome), 0);
-                self.calls.rows.push(*row);
-                self.change.rows.put(&self.calls.key(), self.calls.encode());
-                Ok(TrialCall::Made)
+                calls.rows.push(row);
+                TrialCall::Made
             }
-            Permission::Repeat(number) => {
-                if let Some(row) = self.calls.get_mut(number).filter(|row| row.outcome() == CallOutcome::Done) {
+            Verdict::Repeat(number) => {
+                if let Some(row) = calls.get_mut(number).filter(|row| row.outcome() == CallOutcome::Done) {
                     row.details.seen_in = Some(in_try.number);
                 }
-                Ok(TrialCall::Repeated(number))
+                TrialCall::Repeated(number)
             }
-            Permission::Propose => {
-                let rules = &self.draft.controls.tools;
-                let proposed = propose::add(&mut self.change, rules, self.draft.step, call, Some(in_try), None)?;
-                Ok(proposed.map_or_else(|objection| TrialCall::Refused(objection.for_model()), TrialCall::Proposed))
-            }
-            Permission::Refused(objection) => Ok(TrialCall::Refused(objection.for_model())),
-        }
+            Verdict::Refuse(objection) => TrialCall::Refused(objection.for_model()),
+            Verdict::Finished
+            | Verdict::OutOfTurn(_)
+            | Verdict::Ask(_)
+            | Verdict::Announced(_)
+            | Verdict::Unprepared(_)
+            | Verdict::Wait(..) => return Err(Fatal(format!("a backtest has no past, but got {verdict:?}"))),
+        };
+        self.change.rows.put(&calls.key(), calls.encode());
+        Ok(answer)
     }
 
     /// Takes back a proposal.

@@ -5,9 +5,9 @@
 use agentprocess::StepIndex;
 use quorate_proto::views::{Amendment, Correction};
 
-use crate::shard::actions::plan::{Action, Plan};
+use crate::shard::effects::plan::{Action, Plan};
 use crate::shard::run::event::{Event, JournalRow};
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::store::Fatal;
 
 pub(crate) fn of_row(facts: Facts<'_>, row: &JournalRow) -> Result<Option<Amendment>, Fatal> {

@@ -8,14 +8,14 @@ use quorate_proto::tools::{ToolCall, ToolRules};
 use quorate_views::held_call::HeldCallInputs;
 
 use crate::replay;
-use crate::shard::actions::context::Context;
 use crate::shard::actions::secrets;
+use crate::shard::effects::context::Context;
 use crate::shard::lists::call_terms;
 use crate::shard::rules;
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::data;
 use crate::shard::run::event::{Event, ToolEvent};
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::read;
 use crate::shard::tools::masking::{SecretsRow, held_call};

@@ -14,12 +14,12 @@ use quorate_proto::views::{AuditEntry, CallConsent, RecordedRule};
 use quorate_views::Raw;
 
 use crate::replay;
-use crate::shard::actions::plan::Plan;
+use crate::shard::effects::announced;
+use crate::shard::effects::plan::Plan;
+use crate::shard::effects::waivers::{StoredAnswer, Waivers};
 use crate::shard::people::four_eyes;
-use crate::shard::questions::waivers::{StoredAnswer, Waivers};
 use crate::shard::run::change::Change;
-use crate::shard::run::gates::Facts;
-use crate::shard::tools::announced;
+use crate::shard::run::facts::Facts;
 use crate::store::Fatal;
 
 #[derive(Default)]
@@ -159,7 +159,9 @@ fn renewals(
     step: u32,
     rule: Option<&RecordedRule>,
 ) -> Result<Vec<Consent>, Fatal> {
-    let Some(rule) = rule.filter(|rule| rule.bound.valid_for.is_some()) else { return Ok(Vec::new()) };
+    // An approval can expire by the rule that its page showed.
+    let may_expire = replay::SHOWN_VALIDITY.applies(facts.store())?;
+    let Some(rule) = rule.filter(|rule| may_expire || rule.bound.valid_for.is_some()) else { return Ok(Vec::new()) };
     let tiers = rule.bound.approvals.get().unwrap_or_default();
     let mut found = Vec::new();
     for id in tiers.iter().map(|(id, _)| id).chain(rule.bound.approval.texts()) {

@@ -16,13 +16,15 @@ use super::consents::Consents;
 use super::rows::{ListedCall, Standing};
 use super::tool_event;
 use crate::shard::audit;
+use crate::shard::effects::calls::CallRow;
+use crate::shard::effects::results;
 use crate::shard::questions::for_auditors;
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::event::{Event, JournalRow, ToolEvent};
 use crate::shard::run::head::Head;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::read;
-use crate::shard::tools::{CallRow, conceal, timeline};
+use crate::shard::tools::timeline;
 use crate::store::{Fatal, Read};
 
 /// An event of a journal, with what its entry needs.
@@ -183,7 +185,7 @@ pub(crate) fn add_fields(
     if let ToolEvent::Refused { .. } = event {
         content.objection = Raw::stored(row.events.iter().find_map(objection));
     } else if let ToolEvent::Ended { result, .. } = event {
-        content.result = Some(conceal::shortened(result.clone()).text);
+        content.result = Some(results::shortened(result.clone()).text);
     }
     content.write_fields(fields);
     Ok(())

@@ -23,12 +23,11 @@ use quorate_views::Lenient;
 
 use self::consents::Consents;
 use self::rows::{ListedCall, Standing};
+use super::effects::calls::{CallKind, Calls};
 use super::run::change::{Change, WriteBatch};
 use super::run::event::{Event, JournalRow, ToolEvent};
 use super::run::head::Head;
-use super::storage::keys::{Key, Tag};
-use super::tools::Calls;
-use super::tools::calls::CallKind;
+use super::storage::keys::Key;
 use crate::replay;
 use crate::store::{Fatal, Read, Store};
 
@@ -42,7 +41,7 @@ pub(crate) fn update(
 ) -> Result<bool, Fatal> {
     let Some((revision, row)) = &change.journal.pending else { return Ok(false) };
     entries::store_answer(change, by, *revision, row, writes);
-    let stored = stored_calls(writes)?;
+    let stored = Calls::in_batch(writes)?;
     let event = tool_event(row);
     if (stored.is_empty() && event.is_none()) || !replay::OUTCOMES.applies(change.store)? {
         return Ok(false);
@@ -71,21 +70,6 @@ pub(crate) fn update(
 /// The event about a call is the first one of its row.
 pub(crate) fn tool_event(row: &JournalRow) -> Option<(u32, &ToolEvent)> {
     if let Some(Event::Tool { step, event }) = row.events.first() { Some((*step, event)) } else { None }
-}
-
-/// The rows of calls in a batch, each in its last form.
-fn stored_calls(writes: &WriteBatch) -> Result<Vec<Calls>, Fatal> {
-    let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
-    for (key, value) in writes.0.iter().rev() {
-        if (Tag::ToolCalls.starts(key) || Tag::PastCalls.starts(key))
-            && seen.insert(key)
-            && let Some(Key::ToolCalls { run, position } | Key::PastCalls { run, position, .. }) = Key::decode(key)
-        {
-            found
-                .push(Calls { is_past: Tag::PastCalls.starts(key), ..Calls::decode(run, position, value.as_deref())? });
-        }
-    }
-    Ok(found)
 }
 
 /// Moves the calls that have changed to the index of their outcome.

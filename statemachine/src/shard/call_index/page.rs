@@ -17,13 +17,14 @@ use super::entries;
 use super::rows::ListedCall;
 use crate::key_bytes::range;
 use crate::shard::access::RunVisibility;
+use crate::shard::effects::results;
 use crate::shard::run::change::SERVER;
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
 use crate::shard::tools::masking::SecretsByRun;
-use crate::shard::tools::{self, conceal, for_people, view};
+use crate::shard::tools::{self, for_people};
 use crate::store::{Fatal, Read};
 
 /// A page ends after this many look-ups, once it has passed all calls of one millisecond. Only calls that it leaves out lead there.
@@ -127,12 +128,12 @@ fn show(store: &dyn Read, CallKey { run, revision, .. }: CallKey) -> Result<Obje
     for name in [AuditEntry::WHAT, AuditEntry::RULE, AuditEntry::BY] {
         fields.remove(name);
     }
-    let result = standing.recorded.map(|recorded| view::result(&journal, recorded)).transpose()?;
+    let result = standing.recorded.map(|recorded| results::result(&journal, recorded)).transpose()?;
     let listed = CallListFields {
         // The agent that has met an announcement has not made that call.
         agent: if announced_at.is_present() { Some(SERVER.to_owned()) } else { by },
         outcome: standing.outcome.as_str().to_owned(),
-        result: result.map(|result| conceal::shortened(result).text),
+        result: result.map(|result| results::shortened(result).text),
         settled_by: standing.settled.map(|settled| journal.with_row(settled, |row| row.by.clone())).transpose()?,
         display: None,
     };

@@ -8,12 +8,12 @@ use quorate_proto::{RunId, codec};
 use serde::{Deserialize, Serialize};
 
 use super::{entries, tool_event};
+use crate::shard::effects::calls::{CallRow, Calls};
 use crate::shard::run::change::WriteBatch;
 use crate::shard::run::head::{Head, StepHead};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::read;
-use crate::shard::tools::{CallRow, Calls};
 use crate::store::{Fatal, Read};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

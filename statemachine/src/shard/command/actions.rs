@@ -3,16 +3,15 @@
 use quorate_proto::limits::Clearance;
 use quorate_proto::shard::Token;
 use quorate_proto::{Code, Refusal, Reply};
-use quorate_views::texts::DO_NOT_CALL;
 
 use super::tool_calls::{REVISIONS_MAX, RequestedCall, call_refused, check_none_runs, check_not_held, refuse_call};
-use super::{Call, CommandResult};
-use crate::shard::actions::make::{self, NextCall};
+use super::{Call, CommandResult, admission};
 use crate::shard::actions::propose;
-use crate::shard::catch_up::catch_up;
-use crate::shard::refuse;
+use crate::shard::effects::calls::Calls;
+use crate::shard::effects::candidate::Candidate;
+use crate::shard::effects::effect::EffectState;
 use crate::shard::run::change::Change;
-use crate::shard::tools::Calls;
+use crate::shard::run::facts::Facts;
 
 pub(super) fn propose(call: &Call, mut change: Change, token: &Token, asked: RequestedCall) -> CommandResult {
     check_size(&change)?;
@@ -22,10 +21,11 @@ pub(super) fn propose(call: &Call, mut change: Change, token: &Token, asked: Req
             if let Some(description) = asked.description {
                 change.emit(description)?;
             }
-            let reply = Reply::Proposed { action, is_done: make::is_done(&change, action)? };
+            let reply =
+                Reply::Proposed { action, is_done: EffectState::of_number(Facts::of(&change), action)?.is_done() };
             call.finish(change, reply)
         }
-        Err(objection) => refuse_call(&change, token, asked, &objection),
+        Err(objection) => refuse_call(&change, token, asked.call, asked.description, &objection),
     }
 }
 
@@ -54,27 +54,15 @@ pub(super) fn begin(
     schema: Option<&str>,
     clearance: &Clearance,
 ) -> CommandResult {
-    let (mut change, step) = call.open_token(token)?;
+    let (change, step) = call.open_token(token)?;
     check_not_held(call)?;
     check_none_runs(call, &change, &Calls::in_change(&change, step)?, None)?;
     if let Some(stop) = super::paused::of_action(call, &change, step, action)? {
         return super::paused::end_claim(call, change, step, &stop);
     }
-    let rules = &call.rules(&change.head.process)?.controls.tools;
-    match make::next(&mut change, rules, step, action, schema)? {
-        NextCall::Call(new, progressed) => {
-            super::admission::begin(call, change, token, *new, clearance, |change, number| {
-                progressed.store(change, number)
-            })
-        }
-        NextCall::Asked => {
-            catch_up(&mut change)?;
-            call.finish(change, Reply::CallEnded { is_escalated: true })
-        }
-        NextCall::Finished => {
-            let message = format!("{DO_NOT_CALL}Action {action} is done or skipped. Go on with the next.");
-            Err(refuse::conflict("action_finished", &message).into())
-        }
-        NextCall::Refused(reason) => Err(call_refused(&reason).into()),
+    let request = admission::request(&change, token, clearance)?;
+    match Candidate::of_action(&change, call.rules(&change.head.process)?, request, action, schema)? {
+        Some(candidate) => admission::execute(call, change, token, candidate, None),
+        None => Err(call_refused(&format!("The step has no action {action}.")).into()),
     }
 }

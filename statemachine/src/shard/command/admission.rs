@@ -1,20 +1,29 @@
-//! The last check before a call is recorded: the limits across runs, and its announcement.
+//! Acts on the [verdict](Verdict) about a call. No call of an agent begins anywhere else.
 
+use agentprocess::StepIndex;
 use agentprocess::time::Span;
 use quorate_proto::Reply;
 use quorate_proto::limits::Clearance;
 use quorate_proto::question::Question;
 use quorate_proto::shard::Token;
+use quorate_proto::tools::ToolRule;
+use quorate_views::texts::DO_NOT_CALL;
 
-use super::{Call, CommandResult, give_back};
+use super::{Call, CommandResult, give_back, paused, tool_calls};
 use crate::replay;
 use crate::shard::catch_up::catch_up;
-use crate::shard::limits::admission::{self, CallAdmission};
+use crate::shard::effects::admit::{Verdict, admit};
+use crate::shard::effects::calls::CallKind;
+use crate::shard::effects::candidate::{Candidate, Request};
+use crate::shard::effects::new_call::NewCall;
+use crate::shard::limits::recount;
 use crate::shard::questions::ask::ask;
-use crate::shard::refuse::CommandError;
+use crate::shard::refuse::{self, CommandError};
 use crate::shard::run::change::Change;
+use crate::shard::run::event::Event;
+use crate::shard::run::gates;
 use crate::shard::steps::give_backs;
-use crate::shard::tools::NewCall;
+use crate::shard::tools::receipts;
 use crate::store::Fatal;
 
 /// The first pause of a step while a shard or a store does not answer. Each further one is twice as long.
@@ -26,37 +35,88 @@ const EARLIER_DOUBLINGS_MAX: u32 = 5;
 const SHORT_PAUSES_MAX: u32 = 225;
 const LONG_PAUSE: Span = Span(55_000);
 
-/// Records the call if it may begin. `follow` then gets its number, and adds what belongs to it.
-pub(super) fn begin(
+pub(super) fn request<'a>(change: &Change, token: &Token, clearance: &'a Clearance) -> Result<Request<'a>, Fatal> {
+    let step = token.step as StepIndex;
+    Ok(Request {
+        step,
+        claim: token.number,
+        clearance,
+        lacking_approval: gates::lacking_at(change, step)?.into_iter().next(),
+        recounting: recount::blocking(change.store, &change.head.org, &change.head.process)?,
+    })
+}
+
+/// `description` follows the event of the call, if the run lacks the tool's definition.
+pub(super) fn execute(
     call: &Call,
     mut change: Change,
     token: &Token,
-    mut new: NewCall,
-    clearance: &Clearance,
-    follow: impl FnOnce(&mut Change, u32) -> Result<(), Fatal>,
+    candidate: Candidate<'_>,
+    description: Option<Event>,
 ) -> CommandResult {
-    match admission::of(&change, call.rules(&change.head.process)?, &new, token.number, clearance)? {
-        CallAdmission::Begin(mut allowed_by) => {
-            if let Some(rule) = &mut new.rule {
-                rule.allowed_by = allowed_by.pop();
-                rule.also_allowed_by = allowed_by;
-            }
-            new.row.details.gateway = call.caller().gateway().map(str::to_owned);
-            let key = new.row.key();
-            let number = new.record(&mut change, None)?;
-            follow(&mut change, number)?;
-            call.finish(change, Reply::CallBegun { number, key })
+    let verdict = admit(&candidate);
+    // An action meets its pause before it is judged.
+    let details = &candidate.new.row.details;
+    if details.action.is_none()
+        && details.kind != CallKind::Read
+        && !matches!(verdict, Verdict::Repeat(_) | Verdict::Refuse(_))
+        && let Some(stop) = paused::of_call(call, &change, &candidate.new.call.tool)?
+    {
+        return paused::end_claim(call, change, token.step as StepIndex, &stop);
+    }
+    candidate.store_judgement(&mut change, &verdict);
+    let new = candidate.new;
+    match verdict {
+        Verdict::Begin(allowed_by) => begin(call, change, new, allowed_by, description),
+        Verdict::Repeat(number) => tool_calls::repeat(call, change, new, number),
+        Verdict::Finished => {
+            let action = new.row.details.action.unwrap_or_default();
+            let message = format!("{DO_NOT_CALL}Action {action} is done or skipped. Go on with the next.");
+            Err(refuse::conflict("action_finished", &message).into())
         }
-        CallAdmission::Unprepared(needs) => Err(CommandError::Unprepared(Box::new(needs))),
-        CallAdmission::Ask(question) => escalate(call, change, token, question),
-        CallAdmission::Announced(foreign) => {
+        Verdict::OutOfTurn(reason) => Err(tool_calls::call_refused(&reason).into()),
+        Verdict::Refuse(objection) => {
+            tool_calls::check_none_runs(call, &change, &new.calls, Some(&new.call))?;
+            tool_calls::refuse_call(&change, token, new.call, description, &objection)
+        }
+        Verdict::Ask(question) => escalate(call, change, token, question),
+        Verdict::Announced(foreign) => {
             let question = foreign.record(&mut change, new)?;
             escalate(call, change, token, question)
         }
-        CallAdmission::Wait(why, pause) => {
+        Verdict::Unprepared(needs) => Err(CommandError::Unprepared(Box::new(needs))),
+        Verdict::Wait(why, pause) => {
             wait(call, &change, token, format!("The call of {} waits. {why}", new.call.tool), pause)
         }
     }
+}
+
+fn begin(
+    call: &Call,
+    mut change: Change,
+    mut new: NewCall,
+    mut allowed_by: Vec<String>,
+    description: Option<Event>,
+) -> CommandResult {
+    let (step, tool, key) = (new.calls.position as StepIndex, new.call.tool.clone(), new.row.key());
+    let is_action = new.row.details.action.is_some();
+    debug_assert!(is_action || !new.row.is_secret || new.call.arguments.is_empty(), "a secret gets into the journal");
+    if let Some(rule) = &mut new.rule {
+        rule.allowed_by = allowed_by.pop();
+        rule.also_allowed_by = allowed_by;
+    }
+    new.row.details.gateway = call.caller().gateway().map(str::to_owned);
+    let number = new.record(&mut change, None)?;
+    let rules = call.rules(&change.head.process)?;
+    match rules.controls.tools.rule(&change.process().steps[step].id, &tool).and_then(ToolRule::action) {
+        Some(rule) if rule.receipt => receipts::record(&mut change, step)?,
+        Some(_) => {}
+        None => receipts::record_if_due(&mut change, rules, step, Some(&tool))?,
+    }
+    if let Some(description) = description {
+        change.emit(description)?;
+    }
+    call.finish(change, Reply::CallBegun { number, key })
 }
 
 fn escalate(call: &Call, mut change: Change, token: &Token, question: Question) -> CommandResult {

@@ -4,15 +4,15 @@ use quorate_proto::question::{Question, StopCause};
 use quorate_proto::{CallerKind, RunId};
 
 use super::{Call, CommandResult};
-use crate::replay;
-use crate::rights;
+use crate::shard::effects::calls::CallRow;
 use crate::shard::questions::ask;
 use crate::shard::run::advance::end;
 use crate::shard::run::change::Change;
-use crate::shard::run::gates::Facts;
-use crate::shard::tools::{CallRow, unsettled};
+use crate::shard::run::facts::Facts;
+use crate::shard::tools::unsettled;
 use crate::shard::{refuse, restored};
 use crate::store::Fatal;
+use crate::{replay, rights};
 
 /// Cancels a run. Operators and owners may do this (OPERATOR). Where the bindings allow it, so may the requester (RUN-COMMENT), and
 /// the agent or the gateway of a held call (GATEWAY).

@@ -12,7 +12,7 @@ use crate::shard::questions::respondent::Respondent;
 use crate::shard::restored::{self, Doubt};
 use crate::shard::run::change::Change;
 use crate::shard::run::event::Event;
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::store::Fatal;
 
 const CONFIRMED: &str = "An owner has confirmed this run after a restore.";

@@ -12,20 +12,19 @@ use super::{Call, CommandResult, work};
 use crate::replay;
 use crate::shard::actions::amend::AmendableApproval;
 use crate::shard::actions::{by_hand, skip};
+use crate::shard::effects::waivers;
 use crate::shard::limits::{forecast, late};
 use crate::shard::people::{choosers, four_eyes};
 use crate::shard::questions::ask::ask;
 use crate::shard::questions::pending::PendingQuestion;
 use crate::shard::questions::respondent::{Permit, Respondent};
 use crate::shard::questions::table::Ruling;
-use crate::shard::questions::waivers;
-use crate::shard::refuse;
-use crate::shard::refuse::CommandError;
-use crate::shard::run::advance::{complete, end, fail_step, follow, position};
+use crate::shard::refuse::{self, CommandError};
+use crate::shard::run::advance::{complete, end, fail_step, follow};
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, Record, WorkRecord};
-use crate::shard::run::gates::Facts;
-use crate::shard::run::head::ItemHead;
+use crate::shard::run::facts::Facts;
+use crate::shard::run::head::{ItemHead, position};
 use crate::shard::run::{data, rework};
 use crate::shard::steps::item;
 use crate::shard::submission::accept::{self, SubmittedWork};
@@ -63,7 +62,7 @@ pub(super) fn execute(call: &Call, decide: &Decide) -> CommandResult {
         && respondent.ruling(Answer::MadeByHand) == Ruling::Allowed
         && pending.is_possible(&change, Answer::MadeByHand)?
     {
-        by_hand::record(&mut change, step, action, by, reference, pending.question.as_ref())?;
+        by_hand::record(&mut change, action, by, reference, pending.question.as_ref())?;
         late::count_by_hand(&mut change, step, action)?;
     }
     four_eyes::record_rule(&mut change, step, call.caller())?;

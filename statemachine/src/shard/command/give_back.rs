@@ -6,13 +6,11 @@ use quorate_proto::shard::Token;
 use quorate_proto::{Reply, RunId, codec};
 
 use super::{Call, CommandResult};
-use crate::shard::blocking;
-use crate::shard::run::advance::position;
 use crate::shard::run::event::Event;
-use crate::shard::run::head::StepState;
+use crate::shard::run::head::{StepState, position};
 use crate::shard::steps::claimable::step_not_found;
 use crate::shard::steps::give_backs::{self, COUNT_MAX};
-use crate::shard::{refuse, tools};
+use crate::shard::{blocking, refuse, tools};
 
 /// Makes the step ready again. The token is stale from now on; `due` stays.
 pub(super) fn execute(call: &Call, token: &Token, note: Option<&str>, pause: Span) -> CommandResult {

@@ -9,14 +9,14 @@ use quorate_proto::{Code, Refusal, Reply};
 use quorate_views::texts::DO_NOT_CALL;
 
 use super::{Call, CommandResult};
-use crate::shard::run::advance::position;
+use crate::shard::effects::calls::Calls;
+use crate::shard::effects::ledger::Ledger;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::Event;
-use crate::shard::run::gates::Facts;
-use crate::shard::run::head::StepState;
+use crate::shard::run::facts::Facts;
+use crate::shard::run::head::{StepState, position};
 use crate::shard::storage::keys::Key;
-use crate::shard::tools::{self, Calls};
-use crate::shard::{actions, blocking, pauses};
+use crate::shard::{blocking, pauses, tools};
 use crate::store::Fatal;
 
 /// The length of a parked step's pause, which needs an end. If the writes are still paused then, the step is parked again.
@@ -44,7 +44,7 @@ pub(super) fn of_action(
     if pauses.scopes.is_empty() {
         return Ok(None);
     }
-    let Some(action) = actions::unfinished(Facts::of(change), step, number)? else { return Ok(None) };
+    let Some(action) = Ledger::of(Facts::of(change))?.unfinished_action(step, number)? else { return Ok(None) };
     let proposer = change.journal.with_row(action.row.proposed.revision, |row| row.by.clone())?;
     Ok(find(&pauses, call, change, &action.call.tool, Some(&proposer)))
 }
@@ -65,7 +65,7 @@ fn find(
 pub(super) fn end_claim(call: &Call, mut change: Change, step: StepIndex, pause: &BlockingPause) -> CommandResult {
     let (BlockingPause::OfCall(scope) | BlockingPause::OfCaller(scope)) = pause;
     // The end of the claim would make the outcome of a running call unknown.
-    if Calls::in_change(&change, step)?.rows.iter().any(|row| row.is_running(&change.head.steps[step])) {
+    if Calls::in_change(&change, step)?.has_running(&change.head.steps[step]) {
         let message = format!("{DO_NOT_CALL}{} Record the outcome of the running call.", scope.sentence());
         return Err(Refusal::new(Code::Retry, message).into());
     }

@@ -4,8 +4,8 @@ use quorate_proto::Reply;
 use quorate_proto::shard::Token;
 
 use super::{Call, CommandResult, claim};
-use crate::shard::run::advance::position;
 use crate::shard::run::event::Event;
+use crate::shard::run::head::position;
 
 /// Starts a new lease with a new token. The old token is stale from now on. A blank note does not replace an earlier
 /// one (RENEW-RACE).

@@ -2,11 +2,11 @@
 
 use agentprocess::StepIndex;
 
+use crate::shard::effects::calls::{Calls, Round};
 use crate::shard::questions::respondent::Permit;
-use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::Event;
-use crate::shard::tools::{Calls, Round};
+use crate::shard::run::head::position;
 use crate::store::Fatal;
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -12,6 +12,9 @@ use super::{Call, CommandResult};
 use crate::replay;
 use crate::shard::actions::skip;
 use crate::shard::catch_up::catch_up;
+use crate::shard::effects::calls::{CallRow, Calls};
+use crate::shard::effects::event;
+use crate::shard::effects::ledger::Ledger;
 use crate::shard::limits::late;
 use crate::shard::questions::ask;
 use crate::shard::questions::pending::PendingQuestion;
@@ -19,9 +22,9 @@ use crate::shard::questions::respondent::Respondent;
 use crate::shard::refuse::{self, CommandError};
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::shard::steps::claimable::step_not_found;
-use crate::shard::tools::{CallRow, Calls, event, unsettled};
+use crate::shard::tools::unsettled;
 use crate::store::Fatal;
 
 pub(super) fn execute(call: &Call, run: RunId, step: &str, number: u32, settlement: &Settlement) -> CommandResult {
@@ -62,7 +65,8 @@ pub(super) fn execute(call: &Call, run: RunId, step: &str, number: u32, settleme
     if needs_second_person {
         return call.finish(change, Reply::CallSettled(Settled::NeedsSecondPerson));
     }
-    let needs_outcome = skipped.map_or(Ok(false), |action| skip::would_end_undone(&change, step, action))?;
+    let needs_outcome =
+        skipped.map_or(Ok(false), |action| Ledger::of(Facts::of(&change))?.would_end_undone(step, action))?;
     if needs_outcome || !waits_only_for_calls(&change, &calls)? {
         return call.finish(change, Reply::CallSettled(Settled::Recorded));
     }

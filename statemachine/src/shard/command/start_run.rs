@@ -10,13 +10,14 @@ use super::{Call, CommandResult};
 use crate::replay;
 use crate::shard::access::may_read;
 use crate::shard::catch_up::catch_up;
-use crate::shard::refuse::CommandError;
+use crate::shard::read;
+use crate::shard::refuse::{self, CommandError};
 use crate::shard::request_ids::run_keys;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::Started;
+use crate::shard::run::head::position;
 use crate::shard::run::{advance, data, gates, input_files};
 use crate::shard::submission::accept;
-use crate::shard::{read, refuse};
 
 /// Starts a run and its first step.
 pub(super) fn execute(
@@ -52,7 +53,7 @@ pub(super) fn execute(
         initiator: if person { read::assignees(caller).next() } else { None },
         inputs: inputs.clone(),
         bytes: data::value_bytes(&inputs.clone().into()),
-        steps: advance::position(definition.process.steps.len())?,
+        steps: position(definition.process.steps.len())?,
     };
     let mut issues = IssueList::default();
     definition.process.inputs.validate("inputs", inputs, &mut issues);

@@ -5,22 +5,24 @@ use quorate_proto::limits::Clearance;
 use quorate_proto::question::Question;
 use quorate_proto::shard::Token;
 use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, ToolRule, Try};
-use quorate_proto::views::RecordedRule;
 use quorate_proto::{CallerKind, Code, Grant, Refusal, Reply};
 use quorate_views::texts::DO_NOT_CALL;
 
-use super::{Call, CommandResult};
+use super::{Call, CommandResult, admission};
 use crate::replay;
+use crate::shard::effects::calls::{CallRow, Calls};
+use crate::shard::effects::candidate::Candidate;
+use crate::shard::effects::event;
+use crate::shard::effects::identity::identity;
+use crate::shard::effects::new_call::NewCall;
+use crate::shard::effects::objection::Objection;
 use crate::shard::limits::late;
 use crate::shard::questions::ask::ask;
 use crate::shard::refuse::{self, CommandError};
 use crate::shard::run::advance::fail_step;
 use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::event::{Event, ToolEvent};
-use crate::shard::run::gates;
-use crate::shard::tools::check::{self, Permission};
-use crate::shard::tools::objection::Objection;
-use crate::shard::tools::{self, CallRow, Calls, NewCall, conceal, event, receipts, size};
+use crate::shard::tools::{conceal, receipts, size};
 use crate::store::Fatal;
 
 /// A run with this many changes records no more reads, refusals and repeats.
@@ -107,7 +109,7 @@ pub(super) fn check_none_runs(
     calls: &Calls,
     same_as: Option<&ToolCall>,
 ) -> Result<(), Refusal> {
-    let digest = same_as.map(|tool_call| conceal::identity((calls.run, calls.position), tool_call, None));
+    let digest = same_as.map(|tool_call| identity((calls.run, calls.position), tool_call, None));
     let is_meant = |row: &CallRow| digest.as_ref().is_none_or(|digest| row.details.digest == *digest);
     let step = &change.head.steps[calls.position as usize];
     match calls.numbered().find(|(_, row)| row.is_running(step) && is_meant(row)) {
@@ -122,7 +124,8 @@ pub(super) fn check_none_runs(
 pub(super) fn refuse_call(
     change: &Change,
     token: &Token,
-    asked: RequestedCall,
+    refused: ToolCall,
+    description: Option<Event>,
     objection: &Objection,
 ) -> CommandResult {
     let reason = objection.for_model();
@@ -130,50 +133,28 @@ pub(super) fn refuse_call(
     if reached_limit(change)?.is_some() {
         return Err(refusal.into());
     }
-    let mut events = vec![event(token.step, ToolEvent::Refused { call: asked.call, reason })];
+    let mut events = vec![event(token.step, ToolEvent::Refused { call: refused, reason })];
     if replay::EXPLAINED_REFUSALS.applies(change.store)? {
         events.push(event(token.step, ToolEvent::Explained { objection: objection.to_json() }));
     }
-    events.extend(asked.description);
+    events.extend(description);
     Err(CommandError::Recorded { run: token.run, events, refusal })
 }
 
 fn begin(call: &Call, token: &Token, asked: RequestedCall, clearance: &Clearance) -> CommandResult {
-    let (change, step) = call.open_token(token)?;
-    let run_rules = call.rules(&change.head.process)?;
-    let rules = &run_rules.controls.tools;
-    let calls = Calls::in_change(&change, step)?;
-    let permission = check::permission(&change, rules, &calls, &asked.call, asked.in_try)?;
-    // A proposal has no effect outside the cluster.
-    if !matches!(permission, Permission::Propose) {
-        check_not_held(call)?;
-    }
-    let row = match permission {
-        Permission::Make(row) => *row,
-        Permission::Repeat(number) => return repeat(call, change, calls, number, asked.in_try),
-        Permission::Propose => return super::actions::propose(call, change, token, asked),
-        Permission::Refused(objection) => {
-            check_none_runs(call, &change, &calls, Some(&asked.call))?;
-            return refuse_call(&change, token, asked, &objection);
-        }
+    let (change, _) = call.open_token(token)?;
+    let (rules, request) =
+        (&call.rules(&change.head.process)?.controls.tools, admission::request(&change, token, clearance)?);
+    let Some(candidate) = Candidate::of_call(&change, rules, request, &asked.call, asked.in_try)? else {
+        return super::actions::propose(call, change, token, asked);
     };
-    let only_reads = row.details.kind == tools::calls::CallKind::Read || rules.writes(&row.tool) == Some(false);
-    if let Some(stop) = super::paused::of_call(call, &change, &row.tool)?.filter(|_| !only_reads) {
-        return super::paused::end_claim(call, change, step, &stop);
-    }
-    debug_assert!(gates::lacking_at(&change, step)?.is_empty(), "a call begins although its gate is closed");
-    debug_assert!(!row.is_secret || asked.call.arguments.is_empty(), "a secret argument gets into the journal");
-    let tool = row.tool.clone();
-    let rule = rules.rule(&change.process().steps[step].id, &tool);
-    let rule = rule.map(|rule| RecordedRule { bound: rule.view(), ..RecordedRule::default() });
-    let new = NewCall { calls, row, call: asked.call, rule, is_approved: false };
-    super::admission::begin(call, change, token, new, clearance, |change, _| {
-        receipts::record_if_due(change, run_rules, step, Some(&tool))?;
-        asked.description.map_or(Ok(()), |description| change.emit(description))
-    })
+    check_not_held(call)?;
+    admission::execute(call, change, token, candidate, asked.description)
 }
 
-fn repeat(call: &Call, mut change: Change, mut calls: Calls, number: u32, in_try: Option<Try>) -> CommandResult {
+/// Answers `new` with the result of the call with this number.
+pub(super) fn repeat(call: &Call, mut change: Change, new: NewCall, number: u32) -> CommandResult {
+    let NewCall { mut calls, row: asked, .. } = new;
     if change.head.revision >= REVISIONS_MAX {
         let reason =
             format!("It repeats call {number}, and this run has changed {REVISIONS_MAX} times. Escalate the step.");
@@ -184,7 +165,7 @@ fn repeat(call: &Call, mut change: Change, mut calls: Calls, number: u32, in_try
     let recorded = row.recorded().ok_or_else(|| Fatal(format!("run {run}: a repeat of a call without a result")))?;
     let is_done = row.outcome() == CallOutcome::Done;
     if is_done {
-        row.details.seen_in = in_try.map(|in_try| in_try.number);
+        row.details.seen_in = asked.details.seen_in;
     }
     let status = row.details.status.filter(|_| !is_done);
     let reply = Reply::CallRepeated { number, key: row.key(), status, run, recorded };

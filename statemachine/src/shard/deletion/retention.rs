@@ -96,7 +96,7 @@ fn hide(store: &mut dyn Store, at: Timestamp, head: &Head) -> Result<(), Fatal> 
     for key in unsettled::index_rows(store, head)? {
         store.delete(key);
     }
-    crate::shard::tools::forget_run(store, head.run)?;
+    crate::shard::effects::forget_run(store, head.run)?;
     readers::delete_rows(store, head)?;
     store.delete(Key::FollowUp { run: head.run }.encode());
     store.delete(Key::Head { run: head.run }.encode());

@@ -3,18 +3,17 @@
 //! A counter is found like a [business key](crate::shard::request_ids::run_keys). It begins only in the home of its *anchor*, a request
 //! id that it uses for as long as it counts a call. If that home moves, the counter stays, and the new home points at it.
 
-use agentprocess::hex;
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::amount::Amount;
 use quorate_proto::limits::{CounterId, CounterPlace, Fate, Full, Hold, LateUse, Reserve, UseId};
 use quorate_proto::recount::EarlierUse;
 use quorate_proto::{Code, Outcome, Refusal, Reply, RunId, codec};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha512};
 
 use crate::digest::key_after;
 use crate::key_bytes::range;
 use crate::replay;
+use crate::shard::effects::demand::anchor;
 use crate::shard::request_ids::homes;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
@@ -40,11 +39,6 @@ pub struct UseRow {
     /// When it was last reserved.
     pub(super) at: Timestamp,
     until: Option<Timestamp>,
-}
-
-/// Homes store it, so the result must never change. It is longer than the request ids of clients.
-pub fn anchor(counter: &CounterId) -> String {
-    format!("limit {}", hex(&Sha512::digest(counter_key(counter).encode())))
 }
 
 fn counter_key(counter: &CounterId) -> Key {

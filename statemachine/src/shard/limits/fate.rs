@@ -7,26 +7,25 @@ use agentprocess::StepIndex;
 use quorate_proto::call_state::CallState;
 use quorate_proto::limits::{Fate, Hold};
 
-use crate::shard::actions::plan::ActionRow;
-use crate::shard::actions::state::State;
-use crate::shard::run::gates::Facts;
+use crate::shard::effects::calls::{CallRow, Calls};
+use crate::shard::effects::effect::EffectState;
+use crate::shard::effects::plan::ActionRow;
+use crate::shard::run::facts::Facts;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
-use crate::shard::storage::keys::Key;
 use crate::shard::storage::read;
-use crate::shard::tools::{CallRow, Calls};
 use crate::store::{Fatal, Read};
 
 pub(super) fn of(store: &dyn Read, definitions: &Definitions, hold: Hold) -> Result<Fate, Fatal> {
     let Hold { run, action: number, claim } = hold;
-    let found = read::any_head(store, run)?.zip(read::row::<ActionRow>(store, &Key::Action { run, number })?);
     // The run is deleted, so nobody can show that its call was not made.
-    let Some((head, action)) = found else { return Ok(Fate::Counts) };
+    let Some(head) = read::any_head(store, run)? else { return Ok(Fate::Counts) };
     let (definition, journal) = (definitions.of(store, &head)?, Journal::new(store, run));
+    let facts = Facts::stored(&definition.process, &head, &journal);
+    let Some(action) = ActionRow::find(facts, number)? else { return Ok(Fate::Counts) };
     let has_ended = head.ended.is_some();
-    let state = State::of(Facts::stored(&definition.process, &head, &journal), &action)?;
-    if let State::Called(_, call) = &state {
-        return Ok(match call.state() {
+    if let Some(call) = EffectState::of(facts, &action)?.call() {
+        return Ok(match call.row.state() {
             CallState::Done | CallState::Happened | CallState::WrittenOff => Fate::Counts,
             CallState::Failed if has_ended => Fate::Counts,
             CallState::Failed | CallState::Unknown => Fate::Open,

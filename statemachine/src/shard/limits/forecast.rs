@@ -16,20 +16,20 @@ use quorate_proto::question::LimitUnit;
 use quorate_proto::tools::ToolRule;
 use quorate_proto::{Caller, Grant, WorkItemId};
 
-use super::demand::{BoundLimit, Demands};
 use super::recount;
 use crate::replay;
-use crate::shard::actions::plan::{Action, Plan};
-use crate::shard::actions::references;
-use crate::shard::actions::state::State;
+use crate::shard::effects::demand::{BoundLimit, Demands};
+use crate::shard::effects::effect::EffectState;
+use crate::shard::effects::plan::{Action, Plan};
+use crate::shard::effects::references;
+use crate::shard::effects::seen::{Acceptance, Extent, Seen};
+use crate::shard::effects::waivers::{self, Waiver};
 use crate::shard::people::four_eyes;
 use crate::shard::questions::respondent;
-use crate::shard::questions::seen::{Acceptance, Extent, Seen};
 use crate::shard::questions::table::Ruling;
-use crate::shard::questions::waivers::{self, Waiver};
 use crate::shard::rules;
 use crate::shard::run::change::Change;
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
@@ -61,7 +61,7 @@ fn probes(change: &Change, rules: &RunRules, item: u32, reader: &Caller) -> Resu
         let Action { row, call, .. } = Action::of(facts, number)?;
         let step = row.made_in as StepIndex;
         let rule = rules.controls.tools.rule(&process.steps[step].id, &call.tool).and_then(ToolRule::action);
-        let (Some(rule), State::Open) = (rule, State::of(facts, &row)?) else { continue };
+        let (Some(rule), EffectState::Open) = (rule, EffectState::of(facts, &row)?) else { continue };
         let is_tier = rule.tier(&process.steps[approval].id).is_some();
         let arguments = Value::from(call.arguments);
         for bound in BoundLimit::all(rule).filter(|bound| !(bound.limit.unless_approved && is_tier)) {

@@ -14,17 +14,18 @@ use quorate_proto::tools::{ToolCall, ToolRule};
 use quorate_proto::views::RecordedRule;
 use quorate_views::Lenient;
 
-use super::demand::{BoundLimit, short_hash};
 use crate::replay;
-use crate::shard::actions::plan::{Action, Plan};
-use crate::shard::actions::state::State;
-use crate::shard::actions::{make, skip, tiers};
+use crate::shard::actions::skip;
+use crate::shard::effects::calls::CallRow;
+use crate::shard::effects::demand::{BoundLimit, short_hash};
+use crate::shard::effects::effect::{Effect, EffectState};
+use crate::shard::effects::plan::Plan;
+use crate::shard::effects::{results, tiers};
 use crate::shard::rules;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::shard::storage::keys::{Key, Tag};
-use crate::shard::tools::{CallRow, view};
 use crate::store::{Fatal, Read, Store};
 
 /// Maximum number of pending late uses in one answer.
@@ -46,7 +47,10 @@ pub(crate) fn learn(change: &mut Change, step: StepIndex, row: &mut CallRow, new
     if row.state().is_done() {
         skip::unmark(change, action)?;
     }
-    let ToolEvent::Begun { call, rule, .. } = view::event_at(&change.journal, row.begun)? else { return Ok(()) };
+    if replay::COUNTED_SUMS.applies(change.store)? {
+        Plan::forget_judgements(change)?;
+    }
+    let ToolEvent::Begun { call, rule, .. } = results::event_at(&change.journal, row.begun)? else { return Ok(()) };
     let is_approved = rule.as_ref().is_some_and(is_approved);
     count(change, step, &LateCall { call: &call, identity: row.key(), at: row.details.at, is_approved })
 }
@@ -54,7 +58,7 @@ pub(crate) fn learn(change: &mut Change, step: StepIndex, row: &mut CallRow, new
 /// Counts a step's open actions against the limits before a person completes it herself. She may have made each of them.
 pub(crate) fn count_open_actions(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
     for number in Plan::of(Facts::of(change))?.queue(Facts::of(change), step) {
-        if !change.head.test && matches!(State::of_number(Facts::of(change), number)?, State::Open) {
+        if !change.head.test && matches!(EffectState::of_number(Facts::of(change), number)?, EffectState::Open) {
             count_by_hand(change, step, number)?;
         }
     }
@@ -64,10 +68,7 @@ pub(crate) fn count_open_actions(change: &mut Change, step: StepIndex) -> Result
 /// Counts an action that was made by hand. Its use differs from that of an agent's call, or a rework could call without asking the limit.
 pub(crate) fn count_by_hand(change: &mut Change, step: StepIndex, number: u32) -> Result<(), Fatal> {
     let facts = Facts::of(change);
-    let mut call = Action::of(facts, number)?.call;
-    let mut arguments = Value::from(std::mem::take(&mut call.arguments));
-    make::resolve(facts, &mut arguments)?;
-    call.arguments = arguments.as_object().cloned().unwrap_or_default();
+    let call = Effect::of(facts, number)?.call;
     let rules = rules::tools(change.store, &change.head.org, &change.head.process)?;
     let rule = rules.rule(&facts.process.steps[step].id, &call.tool).and_then(ToolRule::action);
     let Some(rule) = rule.filter(|rule| !rule.limits.is_empty()) else { return Ok(()) };

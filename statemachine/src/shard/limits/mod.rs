@@ -1,18 +1,15 @@
-//! Limits across runs, and the announcement of calls (`docs/contributors/adr/action-limits.md`).
+//! Limits across runs (`docs/contributors/adr/action-limits.md`).
 //!
 //! For example, action 1 pays 99 under a limit of 2,000 a day. The node that leads the run's shard tries the beginning of the call
-//! without proposing it, and so learns its [needs](admission): 99 in the counter, and an object in the backup's store. It reserves the
+//! without proposing it, and so learns its [needs](super::effects::admit): 99 in the counter, and an object in the backup's store. It reserves the
 //! amount in the [counter's shard](counters), creates the object, and proposes the beginning together with what it has found. Later, the
 //! counter's shard asks for the [fate](fate) of the reservation, and keeps or deletes it.
 
-pub mod admission;
 pub mod counters;
-mod demand;
 mod earlier;
 mod fate;
 pub mod forecast;
 pub mod late;
-mod other_clusters;
 pub mod recount;
 pub mod restore;
 mod usage;
@@ -20,9 +17,12 @@ mod usage;
 use agentprocess::time::Timestamp;
 use quorate_proto::codec::Named;
 use quorate_proto::counters::{CounterAnswer, CounterCommand, CounterQuery};
-use quorate_proto::{Outcome, Reply};
+use quorate_proto::tools::ToolRules;
+use quorate_proto::{Outcome, Reply, RunId};
 
+use super::rules;
 use super::storage::definitions::Definitions;
+use super::storage::read;
 use crate::store::{Fatal, Read, Store};
 
 pub(crate) fn apply(store: &mut dyn Store, at: Timestamp, command: &CounterCommand) -> Result<Outcome, Fatal> {
@@ -64,4 +64,11 @@ pub(crate) fn answer(
         }
         CounterQuery::Used(wanted) => CounterAnswer::Used(usage::of_counters(store, at, wanted)?),
     })
+}
+
+/// The process of a run, and its rules for calls. They tell a proposer whether a call can have needs.
+pub fn rules_of_run(store: &dyn Read, org: &str, run: RunId) -> Result<Option<(String, ToolRules)>, Fatal> {
+    let Some(head) = read::head(store, org, run)? else { return Ok(None) };
+    let rules = rules::tools(store, org, &head.process)?;
+    Ok(Some((head.process, rules)))
 }

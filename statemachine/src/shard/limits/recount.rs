@@ -15,9 +15,9 @@ use quorate_proto::{Code, Outcome, Refusal, Reply};
 use serde::{Deserialize, Serialize};
 
 use super::counters;
-use super::demand::BoundLimit;
 use super::earlier::EarlierCalls;
 use crate::replay;
+use crate::shard::effects::demand::BoundLimit;
 use crate::shard::rules;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::{Key, Tag};
@@ -129,7 +129,7 @@ pub(crate) fn after_upgrade(store: &mut dyn Store) -> Result<(), Fatal> {
 }
 
 /// The names of the limits whose actions must wait.
-pub(super) fn blocking(store: &dyn Read, org: &str, process: &str) -> Result<BTreeSet<String>, Fatal> {
+pub(crate) fn blocking(store: &dyn Read, org: &str, process: &str) -> Result<BTreeSet<String>, Fatal> {
     Ok(get(store, org, process)?.blocking)
 }
 

@@ -7,12 +7,13 @@ use std::collections::BTreeMap;
 use quorate_proto::codec;
 use quorate_proto::limits::{CounterId, UseId};
 
-use super::counters::{self, UseRow, anchor};
+use super::counters::{self, UseRow};
 use crate::layout::Layout;
+use crate::shard::effects::demand::anchor;
 use crate::shard::request_ids::homes::homes_row;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
-use crate::shard::storage::verify::for_each;
+use crate::shard::storage::read::for_each;
 use crate::store::{Fatal, Read, Store};
 
 /// `shards` are all restored ones, in their order. `later` are states of any shards at the end of the backup.

@@ -16,14 +16,14 @@ use serde::{Deserialize, Serialize};
 use crate::replay;
 use crate::replay::questions::notes::stops_action;
 use crate::shard::change::{Change, SERVER, WriteBatch};
+use crate::shard::effects::calls::{CallKind, Calls};
 use crate::shard::event::{Event, Record, ToolEvent};
 use crate::shard::head::{Head, Pointer};
 use crate::shard::journal::Journal;
 use crate::shard::keys::Key;
 use crate::shard::run::notices::Receivers;
 use crate::shard::storage::read;
-use crate::shard::tools::calls::CallKind;
-use crate::shard::tools::{Calls, twice};
+use crate::shard::tools::twice;
 use crate::shard::{Definitions, access, index, ranges, search, work};
 use crate::store::{Fatal, Read};
 
@@ -139,7 +139,7 @@ fn tell_owners(change: &mut Change, before: &Head, position: u32) -> Result<(), 
     let mut states = steps.iter().zip(&before.steps);
     let matters = states.any(|(step, state)| matches!(step.kind, StepKind::Approve { .. }) && state.current.is_some())
         || change.gates()?.contains_key(&steps[position as usize].id)
-        || change.store.get(&Key::ToolCalls { run: before.run, position }.encode())?.is_some();
+        || !Calls::of_step(change.store, before.run, position)?.rows.is_empty();
     if matters {
         // Without owners, the operators get it.
         let owners = change.with_owners(Receivers::default())?;

@@ -4,10 +4,9 @@ use agentprocess::StepIndex;
 use quorate_proto::{Assigned, StuckCause, WorkKey, codec};
 use serde::{Deserialize, Serialize};
 
-use crate::shard::run::advance::position;
 use crate::shard::run::change::WriteBatch;
 use crate::shard::run::event::Event;
-use crate::shard::run::head::Head;
+use crate::shard::run::head::{Head, position};
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read};

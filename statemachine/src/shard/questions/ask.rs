@@ -8,10 +8,11 @@ use quorate_proto::question::{Question, StopCause};
 
 use crate::replay;
 use crate::replay::questions::subjects;
-use crate::shard::run::advance::{assignee, position};
+use crate::shard::run::advance::assignee;
 use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::event::Event;
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
+use crate::shard::run::head::position;
 use crate::store::Fatal;
 
 pub(crate) fn ask(change: &mut Change, step: StepIndex, question: Question) -> Result<(), Fatal> {

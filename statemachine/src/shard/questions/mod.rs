@@ -10,6 +10,4 @@ pub mod note;
 pub mod offers;
 pub(crate) mod pending;
 pub(crate) mod respondent;
-pub(crate) mod seen;
 pub mod table;
-pub(crate) mod waivers;

@@ -24,7 +24,12 @@ pub fn of(question: &Question) -> String {
             of_move(*action, tool, moved).into_iter().chain(doubt).collect()
         }
         Question::ChangedTool { action, tool, definition: Some(doubt), .. } => of_definition(*action, tool, *doubt),
-        Question::PassedOverAction { action, tool, earlier: Some(earlier), .. } => of_effects(*action, tool, earlier),
+        Question::PassedOverAction { action, tool, earlier: Some(earlier), .. } => {
+            of_effects(&format!("Action {action}, of {tool},"), earlier, "all its open actions are")
+        }
+        Question::PassedOverCall { tool, earlier } => {
+            of_effects(&format!("A call of {tool}"), earlier, "its calls are")
+        }
         Question::UnknownCall { .. }
         | Question::FailedAction { .. }
         | Question::CallsBeforeBlock {}
@@ -41,25 +46,37 @@ pub fn of(question: &Question) -> String {
     lines.join("\n")
 }
 
-fn of_effects(stopped: u32, tool: &str, earlier: &EarlierEffects) -> Vec<String> {
+fn of_effects(stopped: &str, earlier: &EarlierEffects, open: &str) -> Vec<String> {
     let sentence = |effect: &EarlierEffect| match effect {
         EarlierEffect::Called { action } => format!("Action {action} was begun, and is no longer proposed."),
         EarlierEffect::Skipped { action } => format!("Action {action} was skipped, and is no longer proposed."),
         EarlierEffect::Completed { action, by, at } => {
             format!("{by} has completed this step without action {action} at {at}, and may have made it by hand.")
         }
-        EarlierEffect::OtherCluster { at } => format!(
-            "Another cluster, such as this one before a restore, was about to make a call with other arguments{}.",
-            at.map_or_default(|at| format!(" at {at}"))
+        EarlierEffect::OtherCluster { at, is_corrected } => format!(
+            "Another cluster, such as this one before a restore, was about to make a call with other arguments{}.{}",
+            at.map_or_default(|at| format!(" at {at}")),
+            if *is_corrected {
+                " An approver had corrected it, so look for other values than the proposed ones."
+            } else {
+                ""
+            }
         ),
+        EarlierEffect::CompletedStep { step, by, at } => {
+            format!("{by} has completed the step {step} at {at}, and may have done its work by hand.")
+        }
+        EarlierEffect::DirectCall { step, call, tool } => {
+            format!(
+                "The step {step} has begun call {call}, of {tool}, before a rework changed its values or its route."
+            )
+        }
     };
-    let mut lines = vec![format!("Action {stopped}, of {tool}, could repeat an earlier call.")];
+    let mut lines = vec![format!("{stopped} could repeat an earlier call.")];
     lines.extend(earlier.effects.iter().map(sentence));
     lines.extend((earlier.omitted > 0).then(|| format!("There are {} more.", earlier.omitted)));
-    lines.push(
-        "Check in the other system what has happened. Give this step back to the agents only if all its open actions are still needed."
-            .to_owned(),
-    );
+    lines.push(format!(
+        "Check in the other system what has happened. Give this step back to the agents only if {open} still needed."
+    ));
     lines
 }
 

@@ -8,12 +8,14 @@ use super::ask;
 use super::table::{self, Check};
 use crate::replay;
 use crate::shard::actions::amend::AmendableApproval;
-use crate::shard::actions::plan::Plan;
-use crate::shard::actions::{self, by_hand, skip};
+use crate::shard::actions::by_hand;
+use crate::shard::effects::calls::{CallRow, Calls};
+use crate::shard::effects::effect::EffectState;
+use crate::shard::effects::ledger::Ledger;
+use crate::shard::effects::plan::Plan;
 use crate::shard::people::four_eyes::is_approval;
 use crate::shard::run::change::Change;
-use crate::shard::run::gates::Facts;
-use crate::shard::tools::{CallRow, Calls};
+use crate::shard::run::facts::Facts;
 use crate::store::Fatal;
 
 pub(crate) struct PendingQuestion {
@@ -78,10 +80,8 @@ impl PendingQuestion {
         let action = self.question.as_ref().and_then(Question::stopped_action);
         let amendable = || AmendableApproval::of(Facts::of(change), self.step);
         match (answer, action) {
-            (Answer::Skip, Some(action)) => {
-                Ok(self.question.as_ref().is_some_and(Question::can_skip)
-                    && skip::is_possible(change, self.step, action)?)
-            }
+            (Answer::Skip, Some(action)) => Ok(self.question.as_ref().is_some_and(Question::can_skip)
+                && Ledger::of(Facts::of(change))?.can_skip(self.step, action)?),
             (Answer::MadeByHand, Some(action)) => by_hand::is_possible(change, self.step, action),
             (Answer::LeaveOut, _) => Ok(amendable()?.is_some_and(|item| item.can_leave_out())),
             (Answer::Correct, _) => amendable()?.map_or(Ok(false), |item| item.can_correct(Facts::of(change))),
@@ -117,6 +117,11 @@ fn kind_of_item(change: &Change, step: StepIndex) -> Result<QuestionKind, Fatal>
         // 0.5.0 looks only at the last action, which can be done before the others after a rework.
         queue = Vec::from_iter(queue.pop());
     }
-    let has_actions = actions::any_unfinished(facts, &queue)?;
-    Ok(if has_actions { QuestionKind::EscalatedActions } else { QuestionKind::Escalation })
+    // The last action is nearly always the last to finish.
+    for number in queue.into_iter().rev() {
+        if !EffectState::of_number(facts, number)?.is_finished() {
+            return Ok(QuestionKind::EscalatedActions);
+        }
+    }
+    Ok(QuestionKind::Escalation)
 }

@@ -17,20 +17,19 @@ use quorate_views::{Fields, Raw};
 
 use super::pending::PendingQuestion;
 use super::table::{self, Denial, FirstAnswer, Person, Rules, Ruling};
-use super::waivers::{self, StoredAnswer, Waiver};
-use crate::replay;
-use crate::rights;
-use crate::shard::actions::plan::Plan;
+use crate::shard::effects::plan::Plan;
+use crate::shard::effects::waivers::{self, StoredAnswer, Waiver};
 use crate::shard::people::assignee::is_assignee;
 use crate::shard::people::four_eyes::{self, ExcludedPeople, ExclusionReason};
 use crate::shard::people::{choosers, marks};
 use crate::shard::restored;
-use crate::shard::run::advance::position;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::Event;
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
+use crate::shard::run::head::position;
 use crate::shard::submission::blind;
 use crate::store::Fatal;
+use crate::{replay, rights};
 
 /// A caller in front of one question.
 pub(crate) struct Respondent<'a> {

@@ -23,8 +23,8 @@ use crate::shard::run::head::Head;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::read;
+use crate::shard::storage::read::for_each;
 use crate::shard::storage::rows::RequestRow;
-use crate::shard::storage::verify::for_each;
 use crate::store::{Fatal, Overlay, Read, Store};
 
 const KEY_CHARS_MAX: usize = 200;

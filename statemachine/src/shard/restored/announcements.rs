@@ -1,36 +1,31 @@
 //! Finds the actions of open runs that another cluster has announced, and records them as [calls of unknown
-//! outcome](crate::shard::tools::announced).
+//! outcome](crate::shard::effects::announced).
 //!
 //! A restore asks which objects are [`wanted`], looks them up in the stores, and lets the shard [`record`] those that exist.
 
 use std::collections::BTreeMap;
 
 use agentprocess::StepIndex;
-use agentprocess::json::Value;
 use agentprocess::time::Timestamp;
 use quorate_proto::call_state::CallState;
 use quorate_proto::limits::Announcement;
 use quorate_proto::question::Question;
-use quorate_proto::tools::{ToolCall, ToolRule};
 use quorate_proto::{RunId, codec};
 
 use super::is_with_agents;
-use crate::shard::actions::make;
-use crate::shard::actions::plan::{Action, Plan};
-use crate::shard::actions::state::State;
+use crate::shard::effects::announced::ForeignCall;
+pub use crate::shard::effects::announced::ForeignObject;
+use crate::shard::effects::effect::{CountedCall, Effect, EffectState};
+pub use crate::shard::effects::intents::CallObjects;
+use crate::shard::effects::ledger::Ledger;
+use crate::shard::effects::new_call::NewCall;
+use crate::shard::effects::plan::Plan;
 use crate::shard::finish::finish;
-use crate::shard::limits::admission;
-pub use crate::shard::limits::admission::CallObjects;
 use crate::shard::questions::ask::{self, ask};
-use crate::shard::questions::waivers::Waivers;
 use crate::shard::run::change::{Change, SERVER};
-use crate::shard::run::gates::Facts;
-use crate::shard::storage::keys::{Key, Tag};
+use crate::shard::run::facts::Facts;
+use crate::shard::storage::keys::Key;
 use crate::shard::storage::read;
-use crate::shard::storage::verify::for_each;
-use crate::shard::tools::NewCall;
-use crate::shard::tools::announced::ForeignCall;
-pub use crate::shard::tools::announced::ForeignObject;
 use crate::shard::{Definitions, rules};
 use crate::store::{Fatal, Read, Store};
 
@@ -40,7 +35,7 @@ pub type FoundObjects = BTreeMap<String, ForeignObject>;
 /// An action that is fixed and not finished. It may still lack its approval.
 struct OpenAction {
     step: StepIndex,
-    state: State,
+    state: EffectState,
     new: NewCall,
     /// The objects that announce the call. `None` if its arguments need a result that the run lacks.
     objects: Option<CallObjects>,
@@ -49,21 +44,17 @@ struct OpenAction {
 impl OpenAction {
     fn of(change: &Change, number: u32) -> Result<Option<Self>, Fatal> {
         let facts = Facts::of(change);
-        let action = Action::of(facts, number)?;
-        let step = action.row.made_in as StepIndex;
-        let state = State::of(facts, &action.row)?;
+        let (ledger, mut effect) = (Ledger::of(facts)?, Effect::of(facts, number)?);
+        let (step, is_resolved) = (effect.step(), effect.missing_result.is_none());
         let rules = rules::tools(change.store, &change.head.org, &change.head.process)?;
-        let rule = rules.rule(&facts.process.steps[step].id, &action.call.tool).and_then(ToolRule::action);
-        let Some(rule) = rule.filter(|_| !state.is_finished()) else { return Ok(None) };
-        let mut arguments = Value::from(action.call.arguments.clone());
-        let is_resolved = make::resolve(facts, &mut arguments)?.is_none();
-        let arguments = arguments.as_object().filter(|_| is_resolved).unwrap_or(&action.call.arguments).clone();
-        let call = ToolCall { arguments, ..action.call.clone() };
-        let plan = Plan::of(facts)?;
-        let new = make::new_call(change, &rules, &plan, step, &action, call, SERVER)?;
-        let waivers = Waivers::of(facts, &plan, step)?;
-        let objects = is_resolved.then(|| admission::objects(change, rule, &waivers, &new)).transpose()?;
-        Ok(Some(Self { step, state, new, objects }))
+        let rule = ledger.rule(&rules, step, &effect.call.tool);
+        let Some(rule) = rule.filter(|_| !effect.state.is_finished()) else { return Ok(None) };
+        if !is_resolved {
+            effect.call.clone_from(&effect.action.call);
+        }
+        let new = NewCall::of_effect(change, &ledger, &rules, &effect, SERVER)?;
+        let objects = is_resolved.then(|| CallObjects::of(&ledger, rule, &effect, &new)).transpose()?;
+        Ok(Some(Self { step, state: effect.state, new, objects }))
     }
 }
 
@@ -76,8 +67,7 @@ fn fixed_actions(change: &Change) -> Result<Vec<u32>, Fatal> {
 pub fn wanted(store: &dyn Read) -> Result<Vec<(RunId, CallObjects)>, Fatal> {
     let definitions = Definitions::default();
     let mut wanted = Vec::new();
-    for_each(store, Tag::Plan.all(), |key, _| {
-        let Some(Key::Plan { run }) = Key::decode(key) else { return Ok(()) };
+    Plan::for_each_run(store, |run| {
         let Some(head) = read::any_head(store, run)?.filter(|head| head.ended.is_none() && !head.test) else {
             return Ok(());
         };
@@ -124,8 +114,8 @@ fn record_run(store: &mut dyn Store, definitions: &Definitions, run: RunId, foun
         let Some(foreign) = foreign else { continue };
         // People may have left out the actions between two calls.
         previous_time = Some(foreign.at);
-        let question = match state {
-            State::Called(call, row) if !row.is_repeatable => {
+        let question = match state.call() {
+            Some(CountedCall { number, row }) if !row.is_repeatable => {
                 foreign.accept(&mut change)?;
                 if row.state() != CallState::Unknown || !is_with_agents(&change.head.steps[step]) {
                     let rows = std::mem::take(&mut change.rows);
@@ -133,9 +123,9 @@ fn record_run(store: &mut dyn Store, definitions: &Definitions, run: RunId, foun
                     rows.apply(store);
                     continue;
                 }
-                Question::UnknownCall { call, tool: row.tool }
+                Question::UnknownCall { call: *number, tool: row.tool.clone() }
             }
-            State::Called(..) | State::Open | State::Skipped => foreign.record(&mut change, new)?,
+            Some(_) | None => foreign.record(&mut change, new)?,
         };
         if needs_question(&change, step)? {
             ask(&mut change, step, question)?;

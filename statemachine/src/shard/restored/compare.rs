@@ -15,14 +15,14 @@ use super::history::{History, Sources};
 use super::{Doubts, doubts, is_with_agents, lost, skip_end};
 use crate::gates::following;
 use crate::shard::access::readers;
+use crate::shard::effects::calls::Calls;
 use crate::shard::finish::finish;
 use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::event::{Event, JournalRow};
 use crate::shard::run::head::{Ended, Head};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::{Key, Tag};
-use crate::shard::storage::read;
-use crate::shard::storage::verify::for_each;
+use crate::shard::storage::read::{self, for_each};
 use crate::shard::webhooks::{messages, queue};
 use crate::shard::{Definitions, retention, rules, tools};
 use crate::store::{Fatal, Read, Store};
@@ -107,9 +107,8 @@ impl Comparison {
             Ok(())
         })?;
         let (definitions, mut seen) = (Definitions::default(), BTreeSet::new());
-        for_each(shard, Tag::ToolCalls.all(), |key, _| {
-            if let Some(Key::ToolCalls { run, position }) = Key::decode(key)
-                && let Some(head) = read::any_head(shard, run)?
+        Calls::for_each_step(shard, |run, position| {
+            if let Some(head) = read::any_head(shard, run)?
                 && seen.insert((head.org.clone(), head.process.clone(), head.version, position))
                 && tools::rules(shard, &head.org, &head.process)?.steps.is_empty()
             {
@@ -321,10 +320,7 @@ impl Shard<'_> {
         let writing = &self.all.writing_steps(own, process) & &remaining.collect();
         for (position, (step, state)) in (0..).zip(process.steps.iter().zip(&own.steps)) {
             if state.claim.is_some()
-                && tools::Calls::of_step(self.restored, own.run, position)?
-                    .rows
-                    .iter()
-                    .any(|row| row.needs_person(state))
+                && Calls::of_step(self.restored, own.run, position)?.rows.iter().any(|row| row.needs_person(state))
             {
                 history.doubt(&step.id, "had a call without an outcome");
             }

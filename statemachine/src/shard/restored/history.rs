@@ -7,11 +7,11 @@ use agentprocess::{Process, StepKind};
 use quorate_proto::tools::{CallOutcome, ToolCall, ToolRules};
 
 use super::{Doubt, is_with_agents};
+use crate::shard::effects::calls::Calls;
 use crate::shard::run::change::SERVER;
 use crate::shard::run::event::{Event, JournalRow, Record, ToolEvent};
 use crate::shard::run::head::{Head, StepState};
-use crate::shard::timeline;
-use crate::shard::{audit, tools};
+use crate::shard::{audit, timeline, tools};
 use crate::store::{Fatal, Read};
 use crate::undone::UndoneKind;
 
@@ -105,9 +105,8 @@ impl History {
 
     fn add_call(&mut self, sources: &Sources, row: &JournalRow, step: u32, event: &ToolEvent) -> Result<(), Fatal> {
         let (JournalRow { at, by, .. }, id) = (row, &sources.process.steps[step as usize].id);
-        let call = |store, number| {
-            tools::Calls::of_call(store, sources.head.run, step, number).map(|of| of.get(number).cloned())
-        };
+        let call =
+            |store, number| Calls::of_call(store, sources.head.run, step, number).map(|of| of.get(number).cloned());
         if let ToolEvent::Begun { number, call: ToolCall { tool, .. }, key, .. } = event
             && call(sources.later, *number)?.is_none_or(|row| row.outcome() != CallOutcome::NotMade)
         {

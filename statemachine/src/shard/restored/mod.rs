@@ -24,18 +24,18 @@ use serde::{Deserialize, Serialize};
 
 pub use self::doubt::Doubt;
 pub use self::table::count_waiting;
-use super::actions::plan::{ActionRow, Plan};
-use super::actions::state::State;
+use super::effects::announced;
+use super::effects::calls::Calls;
+use super::effects::effect::EffectState;
+use super::effects::plan::{ActionRow, Plan};
 use super::questions::ask::ask;
-use super::refuse;
-use super::run::advance::position;
 use super::run::change::Change;
 use super::run::event::Event;
-use super::run::gates::Facts;
-use super::run::head::{StepHead, StepState};
+use super::run::facts::Facts;
+use super::run::head::{StepHead, StepState, position};
 use super::storage::keys::Key;
 use super::storage::read;
-use super::tools::{self, Calls, announced};
+use super::{refuse, tools};
 use crate::replay;
 use crate::replay::questions::subjects;
 use crate::store::{Fatal, Read, Store};
@@ -160,7 +160,10 @@ fn is_settled(change: &Change, step: StepIndex) -> Result<bool, Fatal> {
     for number in &queue {
         // The state of an action lacks the answer of the present change.
         let is_done = calls.of_action(Some(*number)).any(|(_, row)| row.state().is_done());
-        if !is_done && !ActionRow::of(facts, *number)?.is_skipped && !State::of_number(facts, *number)?.is_finished() {
+        if !is_done
+            && !ActionRow::of(facts, *number)?.is_skipped
+            && !EffectState::of_number(facts, *number)?.is_finished()
+        {
             return Ok(false);
         }
     }

@@ -8,13 +8,8 @@ use quorate_views::View;
 use super::change::{Change, SERVER};
 use super::data;
 use super::event::{Event, Record};
-use super::head::{Assigned, StepState};
+use super::head::{Assigned, StepState, position};
 use crate::store::Fatal;
-
-/// A step's position in the type that rows use.
-pub fn position(step: StepIndex) -> Result<u32, Fatal> {
-    u32::try_from(step).map_err(|_| Fatal(format!("step {step} is beyond any process")))
-}
 
 pub fn complete(change: &mut Change, step: StepIndex, by: &str, record: Record) -> Result<(), Fatal> {
     let completed = completed(change, step, by, record)?;

@@ -1,9 +1,11 @@
 //! The head of a run: its current state. It points at journal rows instead of copying their content.
 
+use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
 use quorate_proto::{RunId, RunState};
 use serde::{Deserialize, Serialize};
 
+use crate::store::Fatal;
 pub use quorate_proto::Assigned;
 
 /// The place of an event in a run's journal.
@@ -251,4 +253,9 @@ pub struct Completion {
     pub bytes: u64,
     /// Whether this is a rejection that stays current until the approval completes again (REWORK-KEPT).
     pub kept: bool,
+}
+
+/// A step's position in the type that rows use.
+pub fn position(step: StepIndex) -> Result<u32, Fatal> {
+    u32::try_from(step).map_err(|_| Fatal(format!("step {step} is beyond any process")))
 }

@@ -5,6 +5,7 @@ pub mod advance;
 pub mod change;
 pub mod data;
 pub mod event;
+pub(crate) mod facts;
 pub mod fold;
 pub(crate) mod gates;
 pub mod head;

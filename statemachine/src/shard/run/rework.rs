@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use agentprocess::{Process, Step, StepIndex, StepKind};
 
-use super::advance::{position, reach};
+use super::advance::reach;
 use super::change::Change;
 use super::event::Event;
-use super::head::StepState;
+use super::head::{StepState, position};
 use crate::store::Fatal;
 
 /// Moves the records of `target` and of everything after it to history, and starts `target` again. `approval` has

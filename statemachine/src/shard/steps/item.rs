@@ -7,12 +7,12 @@ use quorate_proto::views::Assignee;
 use quorate_views::work_item::{self as views, Decide, Escalation, Note, Route, SuggestedCall, WorkItem};
 use quorate_views::{Raw, View};
 
-use crate::shard::actions::plan;
+use crate::shard::effects::plan;
 use crate::shard::questions::note;
 use crate::shard::run::change::SERVER;
 use crate::shard::run::data;
 use crate::shard::run::event::{Event, Record};
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::shard::run::head::{Assigned, Handoff, Head, ItemHead, Pointer};
 use crate::shard::run::journal::Journal;
 use crate::store::Fatal;

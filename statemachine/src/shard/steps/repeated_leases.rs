@@ -10,10 +10,9 @@ use quorate_proto::codec;
 
 use super::stuck::{Failures, failures_key};
 use crate::replay;
-use crate::shard::run::advance::position;
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::event::Event;
-use crate::shard::run::head::Head;
+use crate::shard::run::head::{Head, position};
 use crate::shard::run::journal::Journal;
 use crate::shard::run::notices::Receivers;
 use crate::shard::storage::keys::Key;

@@ -1,6 +1,7 @@
 //! Reads and decodes rows. Functions that take an organization treat the rows of others as absent (AUTH-401).
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use agentprocess::time::Timestamp;
 use quorate_proto::shard::{LastMessage, NoticeReceiver, Notification};
@@ -10,10 +11,14 @@ use serde::de::DeserializeOwned;
 use super::keys::{Key, Tag};
 use super::ranges::{notices_range, outbox_range};
 use super::rows::{DeletedRun, FileRow, InstalledVersion, RequestRow};
+use crate::digest::key_after;
 use crate::shard::run::fold::fold_rows;
 use crate::shard::run::head::{Assigned, Head};
 use crate::shard::run::journal::Journal;
 use crate::store::{Fatal, Read};
+
+/// Number of rows to read at once.
+const SCAN_ROWS: usize = 100;
 
 /// Returns at most `limit` notifications of the outbox, oldest first, starting at the sequence number `from`.
 pub fn outbox(store: &dyn Read, from: u64, limit: usize) -> Result<Vec<(u64, Notification)>, Fatal> {
@@ -126,4 +131,19 @@ pub(crate) fn head_at<'a>(store: &'a dyn Read, at: &RunRevision) -> Result<Optio
     }
     let head = fold_rows(run, (1..=revision).map(|revision| journal.row(revision)))?;
     Ok(Some((head, journal)))
+}
+
+pub(crate) fn for_each(
+    shard: &dyn Read,
+    mut range: Range<Vec<u8>>,
+    mut check: impl FnMut(&[u8], &[u8]) -> Result<(), Fatal>,
+) -> Result<(), Fatal> {
+    loop {
+        let rows = shard.scan(range.clone(), false, SCAN_ROWS)?;
+        let Some((last, _)) = rows.last() else { return Ok(()) };
+        range.start = key_after(last);
+        for (key, row) in &rows {
+            check(key, row)?;
+        }
+    }
 }

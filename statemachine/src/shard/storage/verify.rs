@@ -1,14 +1,13 @@
 //! Checks all rows of a shard against each other, for restored backups.
 
-use std::ops::{AddAssign, Range};
+use std::ops::AddAssign;
 
 use quorate_proto::{FileId, codec};
 use sha2::{Digest, Sha256};
 
 use super::keys::{Key, Tag};
-use super::read;
+use super::read::{self, for_each};
 use super::rows::FileRow;
-use crate::digest::key_after;
 use crate::shard::access::readers;
 use crate::shard::request_ids::run_keys;
 use crate::shard::run::fold::fold_rows;
@@ -16,9 +15,6 @@ use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
 use crate::shard::tools::unsettled;
 use crate::store::{Fatal, Read};
-
-/// Number of rows to read at once.
-const SCAN_ROWS: usize = 100;
 
 /// What a shard contains.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -71,21 +67,6 @@ pub fn stored_files(shard: &dyn Read) -> Result<Vec<(FileId, [u8; 32])>, Fatal> 
         Ok(())
     })?;
     Ok(files)
-}
-
-pub(crate) fn for_each(
-    shard: &dyn Read,
-    mut range: Range<Vec<u8>>,
-    mut check: impl FnMut(&[u8], &[u8]) -> Result<(), Fatal>,
-) -> Result<(), Fatal> {
-    loop {
-        let rows = shard.scan(range.clone(), false, SCAN_ROWS)?;
-        let Some((last, _)) = rows.last() else { return Ok(()) };
-        range.start = key_after(last);
-        for (key, row) in &rows {
-            check(key, row)?;
-        }
-    }
 }
 
 fn verify_run(shard: &dyn Read, head: &Head) -> Result<(), Fatal> {

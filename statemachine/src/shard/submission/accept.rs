@@ -10,10 +10,11 @@ use quorate_proto::shard::{Evidence, FileCheck, Submission};
 
 use crate::shard::actions;
 use crate::shard::refuse::CommandError;
-use crate::shard::run::advance::{completed, follow, position};
+use crate::shard::run::advance::{completed, follow};
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, EvidenceRecord, Record, WorkRecord};
 use crate::shard::run::gates;
+use crate::shard::run::head::position;
 use crate::shard::tools::required;
 use crate::store::Fatal;
 

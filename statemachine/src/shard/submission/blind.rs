@@ -12,10 +12,9 @@ use sha2::{Digest, Sha256};
 
 use crate::shard::finish::finish;
 use crate::shard::rules;
-use crate::shard::run::advance::position;
 use crate::shard::run::change::{Change, SERVER};
 use crate::shard::run::event::{Event, JournalRow, Record};
-use crate::shard::run::head::{Head, Pointer, StepHead};
+use crate::shard::run::head::{Head, Pointer, StepHead, position};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::read;

@@ -1,47 +1,24 @@
 //! Replaces secret and large arguments by their hashes. The proposer does this, so that they get into no log and no backup. The shard
 //! compares hashes, so it can still check them.
 
-use std::collections::BTreeMap;
-
-use agentprocess::json::{Value, canonical};
 use quorate_proto::RunId;
 use quorate_proto::shard::Token;
-use quorate_proto::tools::{CallEntry, CallResult, ToolCall, ToolRule};
-use sha2::{Digest, Sha256};
+use quorate_proto::tools::{CallEntry, ToolCall};
 
-use super::{CallRow, Calls, size};
-use crate::shard::actions::context::Context;
-use crate::shard::run::data::{hex, value_bytes};
+use super::size;
+use crate::shard::effects::calls::{CallRow, Calls};
+use crate::shard::effects::context::Context;
+use crate::shard::effects::identity::digest;
+use crate::shard::effects::results::{RESULT_BYTES_MAX, cut};
+use crate::shard::run::data::value_bytes;
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
 /// Maximum size of the argument values that one call keeps.
 const ARGUMENTS_BYTES_MAX: u64 = 8 * 1024;
 pub(crate) const ACTION_BYTES_MAX: u64 = 64 * 1024;
-const RESULT_BYTES_MAX: usize = 4 * 1024;
 /// Maximum size of a result that a repeated call can get.
 const REPEATED_BYTES_MAX: usize = 64 * 1024;
-const IDENTITY_BYTES: usize = 16;
-
-/// SHA-256 over the id of the run and the canonical value. With the id, equal values of two runs cannot be linked.
-pub fn digest(run: RunId, value: &Value) -> String {
-    hex(&Sha256::digest(format!("{run}{}", canonical(value))))
-}
-
-pub(super) fn digests(run: RunId, call: &ToolCall) -> BTreeMap<&str, String> {
-    let hashed = call.hashed.iter().map(|(name, hash)| (name.as_str(), hash.clone()));
-    call.arguments.iter().map(|(name, value)| (name, digest(run, value))).chain(hashed).collect()
-}
-
-/// Leaves out the free arguments beside bound ones: a payment with another note may be the same payment.
-pub(crate) fn identity((run, step): (RunId, u32), call: &ToolCall, rule: Option<&ToolRule>) -> String {
-    let bound = rule.map(|rule| &rule.approved.values).filter(|values| !values.is_empty());
-    let mut parts = vec![Value::from(run.to_string()), u64::from(step).into(), call.tool.as_str().into()];
-    for (name, hash) in digests(run, call).into_iter().filter(|(name, _)| bound.is_none_or(|b| b.contains_key(*name))) {
-        parts.extend([name.into(), hash.into()]);
-    }
-    hex(&Sha256::digest(canonical(&parts.into()))[..IDENTITY_BYTES])
-}
 
 /// The entry as the journal keeps it.
 pub fn entry(store: &dyn Read, org: &str, token: &Token, mut entry: CallEntry) -> Result<CallEntry, Fatal> {
@@ -96,15 +73,4 @@ fn hash_arguments(run: RunId, bytes_max: Option<u64>, call: &mut ToolCall) {
             call.hashed.insert(name, digest(run, &value));
         }
     }
-}
-
-pub(crate) fn shortened(mut result: CallResult) -> CallResult {
-    cut(&mut result, RESULT_BYTES_MAX);
-    result
-}
-
-pub(crate) fn cut(result: &mut CallResult, bytes_max: usize) {
-    let end = result.text.floor_char_boundary(bytes_max);
-    result.is_cut |= end < result.text.len();
-    result.text.truncate(end);
 }

@@ -13,15 +13,16 @@ use quorate_proto::views::{self, CallDisplay, CallEvent, CallStatus, CallStatusL
 use quorate_proto::{Caller, RunId, WorkKey};
 use quorate_views::{Fields, OrderedMap, Raw};
 
-use super::calls::{CallKind, CallRow, Calls};
 use super::masking::Secrets;
-use super::{conceal, timeline, unsettled, view};
-use crate::shard::actions::plan::ActionRow;
+use super::{timeline, unsettled};
+use crate::shard::effects::calls::{CallKind, CallRow, Calls};
+use crate::shard::effects::plan::ActionRow;
+use crate::shard::effects::results;
 use crate::shard::questions::pending::PendingQuestion;
 use crate::shard::questions::respondent::Respondent;
 use crate::shard::rules;
 use crate::shard::run::change::Change;
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::shard::run::head::Head;
 use crate::shard::run::rework::steps_to_rewind;
 use crate::shard::storage::definitions::Definitions;
@@ -140,7 +141,7 @@ impl<'a> Context<'a> {
         let Change { head, journal, definition, .. } = &self.change;
         let step = definition.process.steps[position as StepIndex].id.as_str();
         let is_running = !row.is_freed() && row.is_running(&head.steps[position as StepIndex]);
-        let begun = timeline::call_event(view::event_at(journal, row.begun)?);
+        let begun = timeline::call_event(results::event_at(journal, row.begun)?);
         let outcome = match row.outcome() {
             _ if is_running => KnownOutcome::Running,
             _ if row.state() == CallState::MadeByHand => KnownOutcome::MadeByHand,
@@ -151,7 +152,7 @@ impl<'a> Context<'a> {
             CallOutcome::Unknown => KnownOutcome::Unknown,
             CallOutcome::NotMade => KnownOutcome::NotMade,
         };
-        let result = row.recorded().map(|revision| view::result(journal, revision)).transpose()?;
+        let result = row.recorded().map(|revision| results::result(journal, revision)).transpose()?;
         let is_possible = |answer: &CallAnswer| !is_running && unsettled::check_answer(head, row, *answer).is_ok();
         let answers = [CallAnswer::Happened, CallAnswer::NotHappened, CallAnswer::Again, CallAnswer::Skip];
         let answers: Vec<_> = answers.into_iter().filter(is_possible).collect();
@@ -168,7 +169,7 @@ impl<'a> Context<'a> {
             step: step.to_owned(),
             at: row.details.at.to_string(),
             outcome: Raw::new(outcome),
-            result: result.map(|result| conceal::shortened(result).text),
+            result: result.map(|result| results::shortened(result).text),
             unsettled: row.details.is_unsettled,
             freed: row.is_freed(),
             answers,

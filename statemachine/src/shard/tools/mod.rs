@@ -6,20 +6,13 @@
 //! For example, a worker records a refund, pays, and is killed. Its lease ends while the call has no outcome, so a person gets the
 //! step. She finds the payment, and says that it happened. The next worker asks for the refund again, and gets her reference as its result.
 
-pub mod announced;
-pub(crate) mod calls;
-pub(crate) mod check;
 pub mod conceal;
 pub(crate) mod for_people;
 pub mod masking;
-mod new_call;
-pub(crate) mod objection;
 pub mod receipts;
-pub(crate) mod repeats;
 pub(crate) mod required;
 pub mod sent;
 pub(crate) mod size;
-mod state;
 pub mod success;
 pub(crate) mod timeline;
 pub(crate) mod twice;
@@ -32,12 +25,10 @@ use agentprocess::StepIndex;
 use quorate_proto::bindings::RunRules;
 use quorate_proto::question::Question;
 use quorate_proto::tools::ToolRules;
-use quorate_proto::{Caller, Grant, RunId, codec};
+use quorate_proto::{Caller, Grant, codec};
 use quorate_views::texts::OR_ESCALATE;
 
-pub use self::calls::CallRow;
-pub(crate) use self::calls::{Calls, Round};
-pub(crate) use self::new_call::NewCall;
+use super::effects::calls::{Calls, Round};
 use super::questions::ask::ask;
 use super::refuse::{self, CommandError};
 pub(crate) use super::rules::tools as rules;
@@ -48,10 +39,6 @@ use super::storage::keys::{Key, Tag};
 use crate::key_bytes::range;
 use crate::replay;
 use crate::store::{Fatal, Read, Store};
-
-pub(crate) fn event(step: u32, event: ToolEvent) -> Event {
-    Event::Tool { step, event: Box::new(event) }
-}
 
 /// Follows each change of a run, so that no way to end a claim or a run forgets a call.
 pub(crate) fn after_change(change: &mut Change, before: &Head) -> Result<(), Fatal> {
@@ -173,21 +160,4 @@ pub(super) fn rules_changed(store: &mut dyn Store, org: &str, process: &str, old
         (!tools.is_empty()).then(|| codec::encode(tools)),
     );
     set(Key::Limited { org, process }, is_limited.then(|| codec::encode(access)));
-}
-
-/// Deletes the rows about the calls and actions of a run that is deleted.
-pub(crate) fn forget_run(store: &mut dyn Store, run: RunId) -> Result<(), Fatal> {
-    let has_plan = store.get(&Key::Plan { run }.encode())?.is_some();
-    let of_plan = [Tag::Plan, Tag::Action, Tag::ActionNumber, Tag::PastCalls].into_iter().filter(|_| has_plan);
-    for tag in of_plan.chain([Tag::CallSecrets, Tag::ToolCalls]) {
-        for (key, _) in store.scan(range(tag.prefix().run(run), None), false, usize::MAX)? {
-            store.delete(key);
-        }
-    }
-    for key in [Key::CallBytes { run }, Key::Waivers { run }, Key::ActionContext { run }].map(|key| key.encode()) {
-        if store.get(&key)?.is_some() {
-            store.delete(key);
-        }
-    }
-    Ok(())
 }

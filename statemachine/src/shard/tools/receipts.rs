@@ -13,14 +13,14 @@ use quorate_proto::shard::Token;
 use quorate_proto::tools::Approved;
 use quorate_proto::{Caller, Claim, Refusal};
 
-use super::{Calls, check, view};
+use super::view;
 use crate::replay;
-use crate::shard::actions::shown;
-use crate::shard::run::advance::position;
+use crate::shard::effects::calls::Calls;
+use crate::shard::effects::{event, tiers};
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, ToolEvent};
-use crate::shard::run::gates::Facts;
-use crate::shard::run::head::{ClaimHead, Head};
+use crate::shard::run::facts::Facts;
+use crate::shard::run::head::{ClaimHead, Head, position};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::read;
@@ -54,7 +54,7 @@ pub(crate) fn record_if_due(
 pub(crate) fn record(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
     let claim = change.head.steps[step].claim.as_ref();
     let expires = claim.ok_or_else(|| Fatal("a receipt without a claim".to_owned()))?.expires;
-    change.emit(super::event(position(step)?, ToolEvent::ReceiptIssued { expires }))
+    change.emit(event(position(step)?, ToolEvent::ReceiptIssued { expires }))
 }
 
 /// Refuses a receipt that comes with no claim and no call, while the writes of the step are paused (WRITE-PAUSE).
@@ -152,9 +152,12 @@ fn statement(facts: Facts<'_>, rules: &RunRules, step: StepIndex, tool: Option<&
     if tool.zip(rules.receipt_tools.get(id)).is_some_and(|(tool, named)| !named.contains(tool)) {
         return Ok(None);
     }
-    let Ok(values) = check::approved_values(facts, &rules.controls.gates, id, approved)? else { return Ok(None) };
+    if !facts.lacking(rules.controls.gates.get(id).map_or(&[], Vec::as_slice))?.is_empty() {
+        return Ok(None);
+    }
+    let Ok(values) = tiers::approved_values(facts, approved)? else { return Ok(None) };
     let is_within = |shown: &Approved| approved.values.iter().all(|(name, path)| shown.values.get(name) == Some(path));
-    for (_, shown) in shown::of_approvals(facts, &rules.controls.gates, id, &approved.approvals)? {
+    for (_, shown) in tiers::of_approvals(facts, &rules.controls.gates, id, &approved.approvals)? {
         if !shown.rules.receipts.get(id).is_some_and(is_within) {
             return Ok(None);
         }

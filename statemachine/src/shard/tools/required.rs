@@ -4,13 +4,14 @@ use agentprocess::StepIndex;
 use quorate_proto::released_texts::CALLS_ISSUE;
 use quorate_proto::tools::{CallOutcome, ToolRule};
 
-use super::conceal::{digest, digests};
-use super::{Calls, view};
 use crate::replay;
-use crate::shard::run::advance::position;
+use crate::shard::effects::calls::Calls;
+use crate::shard::effects::identity::{digest, digests};
+use crate::shard::effects::{event, results};
 use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
+use crate::shard::run::head::position;
 use crate::store::Fatal;
 
 /// Why an agent cannot complete the step yet. A test run has no real effects, so it requires none.
@@ -26,7 +27,7 @@ pub(crate) fn record_omitted(change: &mut Change, step: StepIndex) -> Result<(),
         return Ok(());
     }
     for tool in not_done(change, step, ToolRule::has_limits)? {
-        change.emit(super::event(position(step)?, ToolEvent::Omitted { tool }))?;
+        change.emit(event(position(step)?, ToolEvent::Omitted { tool }))?;
     }
     Ok(())
 }
@@ -56,7 +57,7 @@ fn is_done(change: &Change, calls: &Calls, tool: &str, rule: &ToolRule) -> Resul
         if row.begun > change.head.revision {
             return Ok(true);
         }
-        if let ToolEvent::Begun { call, .. } = view::event_at(&change.journal, row.begun)? {
+        if let ToolEvent::Begun { call, .. } = results::event_at(&change.journal, row.begun)? {
             let given = digests(calls.run, &call);
             if bound.iter().all(|(name, hash)| given.get(name) == Some(hash)) {
                 return Ok(true);

@@ -7,8 +7,9 @@ use quorate_proto::tools::{CallOutcome, CallResult, RESULT_TEXT};
 use quorate_proto::views::RecordedRule;
 use quorate_views::Lenient;
 
-use super::{Calls, view};
 use crate::replay;
+use crate::shard::effects::calls::Calls;
+use crate::shard::effects::results;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::journal::Journal;
 use crate::store::{Fatal, Read};
@@ -28,7 +29,7 @@ pub fn outcome(
     }
     let calls = Calls::of_call(store, token.run, token.step, number)?;
     let Some(row) = calls.get(number) else { return Ok(CallOutcome::Unknown) };
-    let begun = view::event_at(&Journal::new(store, token.run), row.begun)?;
+    let begun = results::event_at(&Journal::new(store, token.run), row.begun)?;
     let ToolEvent::Begun { rule: Some(rule), .. } = begun else { return Ok(CallOutcome::Done) };
     let rule = RecordedRule::read_lenient(&rule).bound;
     if rule.pays_without_success() && replay::UNJUDGED_PAYMENTS.applies(store)? {

@@ -2,7 +2,7 @@
 
 use quorate_proto::tools::CallOutcome;
 
-use super::calls::{CallKind, CallRow, Calls};
+use crate::shard::effects::calls::{CallKind, CallRow, Calls};
 
 /// Whether the calls show that lost claims had no second effect. `calls` are those just before the step completes.
 pub(crate) fn is_ruled_out(calls: &Calls) -> bool {

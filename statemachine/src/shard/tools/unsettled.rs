@@ -10,7 +10,7 @@ use quorate_proto::tools::{CallAnswer, CallOutcome};
 use quorate_proto::views::NoticeDetails;
 use quorate_proto::{Refusal, WorkKey};
 
-use super::calls::{CallKind, CallRow, Calls};
+use crate::shard::effects::calls::{CallKind, CallRow, Calls};
 use crate::shard::refuse;
 use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::head::{Head, StepHead, StepState};

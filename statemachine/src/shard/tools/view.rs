@@ -7,19 +7,21 @@ use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::actions::object_of;
 use quorate_proto::shard::Token;
-use quorate_proto::tools::{CallOutcome, CallResult, Settlement, ToolCall, ToolRules};
+use quorate_proto::tools::{CallOutcome, CallResult, ToolCall, ToolRules};
 use quorate_proto::views::{CallEvent, RecordedRule};
 use quorate_proto::{Caller, Claim, Refusal, RunId};
 use quorate_views::call_reply::RecordedResult;
 use quorate_views::claim::{CurrentClaim, Extensions, StepTools};
 use quorate_views::{Fields, Lenient, Raw};
 
-use super::{CallRow, Calls, conceal, receipts, timeline};
+use super::{receipts, timeline};
 use crate::rights;
+use crate::shard::effects::calls::{CallRow, Calls};
+use crate::shard::effects::results::{self, event_at, result, result_of};
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::event::{Event, ToolEvent};
-use crate::shard::run::gates::Facts;
-use crate::shard::run::head::{Head, Pointer};
+use crate::shard::run::facts::Facts;
+use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
 use crate::shard::steps::reports;
 use crate::shard::storage::definitions::Definitions;
@@ -32,26 +34,6 @@ const LISTED_BYTES_MAX: u64 = 24 * 1024;
 
 fn add_result(fields: &mut Object, result: CallResult) {
     timeline::with_result(CallEvent::default(), result).write_fields(fields);
-}
-
-pub(crate) fn event_at(journal: &Journal, revision: u64) -> Result<ToolEvent, Fatal> {
-    let tool = |event: &Event, _| if let Event::Tool { event, .. } = event { Some((**event).clone()) } else { None };
-    journal.find(Pointer { revision, index: 0 }, tool)
-}
-
-/// `revision` is that of [`CallRow::recorded`].
-pub(crate) fn result(journal: &Journal, revision: u64) -> Result<CallResult, Fatal> {
-    result_of(event_at(journal, revision)?)
-}
-
-fn result_of(event: ToolEvent) -> Result<CallResult, Fatal> {
-    if let ToolEvent::Settled { settlement: Settlement { note: text, .. }, .. }
-    | ToolEvent::MadeByHand { reference: text, .. } = event
-    {
-        return Ok(CallResult { outcome: CallOutcome::Done, text, is_cut: false });
-    }
-    let ToolEvent::Ended { result, .. } = event else { return Err(Fatal("a call has lost its result".to_owned())) };
-    Ok(result)
 }
 
 /// What a repeat gets. `None` if the run has been deleted since.
@@ -213,7 +195,7 @@ fn add_earlier_calls(
         let is_freed = row.freed.is_some_and(|freed| freed < revision && !is_done_later(freed));
         fields.set("outcome", "unknown").set("freed", is_freed);
         if let Some(recorded) = then.recorded() {
-            add_result(&mut fields, conceal::shortened(result(journal, recorded)?));
+            add_result(&mut fields, results::shortened(result(journal, recorded)?));
         }
         let call = Value::from(fields);
         bytes += value_bytes(&call);

@@ -55,6 +55,6 @@ impl Actions {
 impl Action {
     /// Returns a copy of this action in the state before its call was made.
     fn proposal(&self) -> Self {
-        Self { is_begun: false, is_skipped: false, results: Vec::new(), ..self.clone() }
+        Self { possible_calls: BTreeSet::new(), is_skipped: false, results: Vec::new(), ..self.clone() }
     }
 }

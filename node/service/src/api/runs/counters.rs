@@ -15,8 +15,8 @@ use quorate_proto::{Command, GroupId, Refusal, Reply};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog;
 use quorate_statemachine::shard::apply::needs;
-use quorate_statemachine::shard::limits::admission::rules_of_run;
-use quorate_statemachine::shard::limits::counters::anchor;
+use quorate_statemachine::shard::effects::demand::anchor;
+use quorate_statemachine::shard::limits::rules_of_run;
 use tokio::time::{Instant, timeout};
 
 use super::late_uses::WAIT_MAX;

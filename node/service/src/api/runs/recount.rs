@@ -134,7 +134,7 @@ impl Recount<'_> {
         }
         lines.push(
             "limits: actions wait until those calls are counted. A new or changed limit cannot know the calls of deleted or erased runs, \
-             nor what people did without recording a call"
+             nor what people did without a proposed action"
                 .to_owned(),
         );
         Ok(lines)

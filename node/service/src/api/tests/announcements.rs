@@ -136,10 +136,7 @@ fn older_rules_opt_in() {
         assert!(at(&run.pay(&claim, RIGHT), "data.key").is_some());
         assert_eq!(store.count(), objects);
         if objects > 0 {
-            assert_refused(
-                &other.pay(&other.claim("pay"), RIGHT),
-                "Another cluster has written an intent record for it",
-            );
+            assert_refused(&other.pay(&other.claim("pay"), RIGHT), "of another cluster, so a person has the step now");
             settle(&other, "olga", 1, CallAnswer::NotHappened).unwrap();
         }
         assert!(at(&other.pay(&other.claim("pay"), RIGHT), "data.key").is_some());

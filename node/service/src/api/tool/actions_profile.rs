@@ -3,8 +3,8 @@
 use agentprocess::json::Value;
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::tools::CallEntry;
-use quorate_statemachine::shard::actions::comparison::with_destination;
 use quorate_statemachine::shard::actions::view::of_runs;
+use quorate_statemachine::shard::effects::comparison::with_destination;
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::tools::{receipts, view};
 use quorate_views::call_reply::CallReply;

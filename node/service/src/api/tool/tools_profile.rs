@@ -99,7 +99,7 @@ impl Api {
         let mut answer = self.record_calls(call, &token, entry).await?;
         if answer.as_object().is_some_and(|fields| is_set(fields, CallReply::ESCALATED)) {
             let message = format!(
-                "{DO_NOT_CALL}Another cluster has written an intent record for it, so a person has the step now."
+                "{DO_NOT_CALL}It could repeat an earlier call of this run or of another cluster, so a person has the step now."
             );
             return Err(Refusal::new(Code::Conflict, message).with_issues(vec!["call_refused".to_owned()]).into());
         }

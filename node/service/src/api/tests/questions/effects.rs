@@ -12,7 +12,7 @@ use crate::api::tests::restored::{backup, restore};
 use crate::api::tests::server::{TestGroups, TestServer, at, caller, text};
 use crate::api::tests::tool_calls::{Refund, refusal};
 
-const PROCESS: &str = "---
+pub(super) const PROCESS: &str = "---
 name: refund
 description: d
 inputs: { manager: person }

@@ -4,6 +4,7 @@ mod cases;
 mod consents;
 mod effects;
 mod full_limits;
+mod ledger;
 mod notes;
 mod scenes;
 mod table;
@@ -23,6 +24,7 @@ use super::server::{TestGroups, TestServer, caller, wait};
 /// One stopped call is allowed, and one is made by hand.
 pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
     effects::write_samples(server);
+    ledger::write_samples(server);
     let limits = ONCE.replace("/invoice", "/invoice, allowed_by: group:g_ops");
     let mut payouts = Payouts::new(server, &format!("valid_for: 7d, {limits}")).after(100);
     payouts.pay(r#""amount":1,"invoice":6"#);

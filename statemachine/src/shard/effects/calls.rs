@@ -4,6 +4,8 @@
 //! and moves the earlier ones to rows of their own. Its thousandth call then costs as much as its first. Only
 //! [announced calls](super::announced) join those of other actions, since several of them can wait for a person at once.
 
+use std::collections::BTreeSet;
+
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
 use quorate_proto::tools::{CallOutcome, ToolCall, ToolRules, Try};
@@ -12,16 +14,19 @@ use quorate_views::Lenient;
 use quorate_views::tool_rule::ToolRuleView;
 use serde::{Deserialize, Serialize};
 
-use super::conceal;
+use super::identity::identity;
 use crate::replay;
-use crate::shard::run::advance::position;
-use crate::shard::run::change::Change;
+use crate::shard::run::change::{Change, WriteBatch};
 use crate::shard::run::event::{Event, ToolEvent};
-use crate::shard::run::gates::Facts;
-use crate::shard::run::head::{Pointer, StepHead};
+use crate::shard::run::facts::Facts;
+use crate::shard::run::head::{Pointer, StepHead, position};
 use crate::shard::run::journal::Journal;
-use crate::shard::storage::keys::Key;
+use crate::shard::storage::keys::{Key, Tag};
+use crate::shard::storage::read::for_each;
 use crate::store::{Fatal, Read, Row};
+
+/// Maximum number of calls in all attempts of a step, including those that no longer count.
+pub(crate) const CALLS_MAX: usize = 1000;
 
 /// An agent that names no tries has one for each claim, and gets what it got from 0.3.0 within it.
 pub(crate) const WHOLE_CLAIM: Try = Try { number: 0, is_program: true };
@@ -40,7 +45,7 @@ pub struct CallRow {
     /// Read this and the next field through [`Self::state`].
     pub(crate) ended: Option<(CallOutcome, u64)>,
     /// When a person first let it no longer count.
-    pub(super) freed: Option<u64>,
+    pub(crate) freed: Option<u64>,
     pub(crate) round: Round,
     /// False once its claim has ended and the round goes on.
     pub(crate) is_of_claim: bool,
@@ -66,7 +71,7 @@ pub(crate) struct CallDetails {
     /// The exit status of its program.
     pub(crate) status: Option<u8>,
     /// When a person said that it happened, or made it by hand.
-    pub(super) confirmed: Option<u64>,
+    pub(crate) confirmed: Option<u64>,
     /// A person has freed it, and then its agent has reported that it is done.
     pub(super) counts_again: bool,
     /// The names of the first of two people who want a second effect.
@@ -94,7 +99,7 @@ pub(crate) enum CallKind {
 /// A round of work on a step. All its claims share it until the step completes, or until a person returns it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Round {
-    pub(super) completions: u64,
+    pub(crate) completions: u64,
     returned: Option<Pointer>,
 }
 
@@ -111,17 +116,7 @@ pub(crate) fn holder<'a>(change: &'a Change, step: StepIndex) -> Result<&'a str,
 }
 
 impl CallRow {
-    /// The row of a call that the holder of the step asks for, with the key of a first effect.
-    pub(crate) fn of_holder(
-        change: &Change,
-        step: StepIndex,
-        rules: &ToolRules,
-        call: &ToolCall,
-        in_try: Option<Try>,
-    ) -> Result<Self, Fatal> {
-        Self::new(change, step, rules, call, in_try, holder(change, step)?)
-    }
-
+    /// The row of a call with the key of a first effect.
     pub(crate) fn new(
         change: &Change,
         step: StepIndex,
@@ -140,7 +135,7 @@ impl CallRow {
         };
         Ok(Self {
             tool: call.tool.clone(),
-            identity: conceal::identity(place, call, rule),
+            identity: identity(place, call, rule),
             effect: 1,
             by: by.to_owned(),
             begun: change.head.revision + 1,
@@ -151,7 +146,7 @@ impl CallRow {
             is_repeatable: rules.is_repeatable(rule, &call.tool),
             is_secret: rules.is_secret(&call.tool),
             details: CallDetails {
-                digest: conceal::identity(place, call, None),
+                digest: identity(place, call, None),
                 at: change.at,
                 kind,
                 has_try: in_try.is_some(),
@@ -211,6 +206,40 @@ impl Calls {
     /// The calls that include the one with this number, if it exists.
     pub(crate) fn of_call(store: &dyn Read, run: RunId, position: u32, number: u32) -> Result<Self, Fatal> {
         Self::of_step(store, run, position)?.or_past(store, number)
+    }
+
+    /// Like [`Self::of_call`], also for a call that the present change has recorded.
+    pub(super) fn holding(facts: Facts<'_>, position: u32, number: u32) -> Result<Self, Fatal> {
+        let calls = Self::of_call(facts.store(), facts.head.run, position, number)?;
+        if calls.get(number).is_some() { Ok(calls) } else { Self::with_written(facts, position) }
+    }
+
+    /// The rows of calls in a batch, each in its last form.
+    pub(crate) fn in_batch(writes: &WriteBatch) -> Result<Vec<Self>, Fatal> {
+        let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
+        for (key, value) in writes.0.iter().rev() {
+            if (Tag::ToolCalls.starts(key) || Tag::PastCalls.starts(key))
+                && seen.insert(key)
+                && let Some(Key::ToolCalls { run, position } | Key::PastCalls { run, position, .. }) = Key::decode(key)
+            {
+                found.push(Self {
+                    is_past: Tag::PastCalls.starts(key),
+                    ..Self::decode(run, position, value.as_deref())?
+                });
+            }
+        }
+        Ok(found)
+    }
+
+    /// Visits the run and the position of each step of the shard that has calls.
+    pub(crate) fn for_each_step(
+        store: &dyn Read,
+        mut visit: impl FnMut(RunId, u32) -> Result<(), Fatal>,
+    ) -> Result<(), Fatal> {
+        for_each(store, Tag::ToolCalls.all(), |key, _| {
+            let Some(Key::ToolCalls { run, position }) = Key::decode(key) else { return Ok(()) };
+            visit(run, position)
+        })
     }
 
     /// Returns these calls, or the past ones that include the one with this number.
@@ -287,7 +316,7 @@ impl Calls {
                     None => CallKind::WithoutRule,
                 };
                 Some(CallDetails {
-                    digest: conceal::identity((self.run, self.position), call, None),
+                    digest: identity((self.run, self.position), call, None),
                     at,
                     kind,
                     was_decided: !row.is_repeatable && (is_completed || is_returned),
@@ -361,7 +390,11 @@ impl Calls {
         }
     }
 
-    pub(super) fn first_unknown(&self, step: &StepHead) -> Option<(u32, String)> {
+    pub(crate) fn has_running(&self, step: &StepHead) -> bool {
+        self.rows.iter().any(|row| row.is_running(step))
+    }
+
+    pub(crate) fn first_unknown(&self, step: &StepHead) -> Option<(u32, String)> {
         self.numbered().find(|(_, row)| row.needs_person(step)).map(|(number, row)| (number, row.tool.clone()))
     }
 }

@@ -19,12 +19,13 @@ use quorate_proto::views::Reason;
 use sha2::{Digest, Sha256};
 
 use super::context::Context;
+use super::effect::EffectState;
+use super::objection::Violation;
 use super::plan::{Action, ActionRow, Plan};
 use super::sentences::EvaluatedCheck;
 use crate::replay;
 use crate::shard::rules;
-use crate::shard::run::gates::Facts;
-use crate::shard::tools::objection::Violation;
+use crate::shard::run::facts::Facts;
 use crate::store::Fatal;
 
 #[derive(Default)]
@@ -38,7 +39,7 @@ pub(crate) struct Judgement {
 #[derive(Default)]
 struct Calls {
     queued: Vec<Value>,
-    /// The calls that the step began before a rework, and that are in no list now. They still count for a sum.
+    /// The calls that may have happened before a rework, and that are in no list now. They still count for a sum.
     earlier: Vec<Value>,
 }
 
@@ -65,7 +66,7 @@ pub(crate) fn judgement(
             continue;
         }
         let row = ActionRow::of(facts, number)?;
-        if row.made_in as StepIndex == made_in && row.call.is_some() && !row.is_skipped {
+        if row.made_in as StepIndex == made_in && is_summed(facts, &row)? {
             let call = Action::of(facts, number)?.call;
             by_tool.entry(call.tool).or_default().earlier.push(call.arguments.into());
         }
@@ -99,12 +100,24 @@ pub(crate) fn violations_of(facts: Facts<'_>, rule: &ActionRule, call: &ToolCall
     violations(facts, &call.tool, rule, &Calls { queued: vec![call.arguments.clone().into()], earlier: Vec::new() })
 }
 
-pub(crate) fn only_reads(facts: Facts<'_>, rule: &ActionRule, call: &ToolCall) -> Result<bool, Fatal> {
+/// Whether the `reads_if` of an action says that a call of this step only reads.
+pub(crate) fn only_reads(facts: Facts<'_>, rules: &ToolRules, step: StepIndex, call: &ToolCall) -> Result<bool, Fatal> {
+    let id = &facts.process.steps[step].id;
+    let of_others = || rules.actions().find(|bound| bound.tool == call.tool && !rules.steps.contains_key(id));
     // A hashed argument would look like a missing one.
-    if !call.hashed.is_empty() {
+    let Some(bound) = rules.proposal(id, &call.tool).or_else(of_others).filter(|_| call.hashed.is_empty()) else {
         return Ok(false);
+    };
+    let reading = replay::reading_rules(facts.store())?;
+    bound.action.only_reads(&call.arguments.clone().into(), reading, |path| facts.value(path))
+}
+
+/// Whether an action that is in no list counts for the sums of its step.
+fn is_summed(facts: Facts<'_>, row: &ActionRow) -> Result<bool, Fatal> {
+    if !replay::COUNTED_SUMS.applies(facts.store())? {
+        return Ok(row.call.is_some() && !row.is_skipped);
     }
-    rule.only_reads(&call.arguments.clone().into(), replay::reading_rules(facts.store())?, |path| facts.value(path))
+    Ok(EffectState::of(facts, row)?.call().is_some())
 }
 
 fn violations(facts: Facts<'_>, tool: &str, rule: &ActionRule, calls: &Calls) -> Result<Vec<Violation>, Fatal> {

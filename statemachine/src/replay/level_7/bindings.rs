@@ -14,7 +14,7 @@ use crate::store::{Fatal, Store};
 const BY: &str = "upgrade";
 const VERSIONS_MAX: usize = 100;
 
-pub(super) fn close_bindings(store: &mut dyn Store) -> Result<(), Fatal> {
+pub(crate) fn close_bindings(store: &mut dyn Store) -> Result<(), Fatal> {
     let at = read::clock(store)?;
     for (org, process, mut row) in bindings::all(store)? {
         let mut changes = close(&mut row.bindings, &process);

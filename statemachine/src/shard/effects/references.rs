@@ -28,7 +28,7 @@ fn candidates(value: &Value) -> Vec<&Value> {
 }
 
 /// Why the references in these arguments could not be resolved.
-pub(super) fn check(arguments: &Value, is_earlier: &dyn Fn(u32) -> bool) -> Option<String> {
+pub(crate) fn check(arguments: &Value, is_earlier: &dyn Fn(u32) -> bool) -> Option<String> {
     let candidates = candidates(arguments);
     if candidates.len() > REFERENCES_MAX {
         return Some(format!("An action has at most {REFERENCES_MAX} references."));
@@ -45,7 +45,7 @@ pub(super) fn check(arguments: &Value, is_earlier: &dyn Fn(u32) -> bool) -> Opti
 }
 
 /// Replaces each reference by its value. `result_of` gives the result of an action that is done. Returns why that is not possible.
-pub(super) fn resolve(
+pub(crate) fn resolve(
     value: &mut Value,
     result_of: &dyn Fn(u32) -> Result<Option<CallResult>, Fatal>,
 ) -> Result<Option<String>, Fatal> {
@@ -99,12 +99,12 @@ pub(crate) fn has_any(value: &Value) -> bool {
 }
 
 /// The actions to which these arguments refer.
-pub(super) fn needed(arguments: &Value) -> BTreeSet<u32> {
+pub(crate) fn needed(arguments: &Value) -> BTreeSet<u32> {
     candidates(arguments).into_iter().filter_map(Reference::of).map(|reference| reference.action).collect()
 }
 
 /// Lets the references follow actions that have got new numbers.
-pub(super) fn renumber(value: &mut Value, numbers: &BTreeMap<u32, u32>) {
+pub(crate) fn renumber(value: &mut Value, numbers: &BTreeMap<u32, u32>) {
     if let Some(new) = Reference::of(value).and_then(|reference| numbers.get(&reference.action))
         && let Some(action) = at_mut(value, &format!("/{REFERENCE}/action"))
     {

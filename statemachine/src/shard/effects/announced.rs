@@ -11,11 +11,11 @@ use quorate_proto::question::Question;
 use quorate_proto::views::RecordedRule;
 use quorate_views::Raw;
 
-use super::{CallRow, Calls, NewCall};
-use crate::shard::actions::plan::ActionRow;
-use crate::shard::questions::waivers::{self, Waiver};
+use super::calls::{CallRow, Calls};
+use super::new_call::NewCall;
+use super::waivers::{self, Waiver};
 use crate::shard::run::change::{Change, SERVER};
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::store::Fatal;
 
 /// The last object with one name that another cluster has created.
@@ -27,6 +27,7 @@ pub struct ForeignObject {
 }
 
 /// What the stores say about one call.
+#[derive(Debug)]
 pub(crate) struct ForeignCall {
     pub(crate) at: Option<Timestamp>,
     pub(crate) objects: Vec<Announcement>,
@@ -58,12 +59,8 @@ impl ForeignCall {
         new.row.is_repeatable = false;
         new.row.details.seen_in = None;
         new.row.details.at = at;
-        let action = new.row.details.action;
         let tool = new.row.tool.clone();
         let call = new.record(change, None)?;
-        if let Some(action) = action {
-            ActionRow { call: Some(call), ..ActionRow::of(Facts::of(change), action)? }.store(change, action);
-        }
         self.accept(change)?;
         Ok(Question::UnknownCall { call, tool })
     }

@@ -10,39 +10,39 @@ use quorate_proto::forecast::Demand;
 use quorate_proto::limits::{CounterId, Limit};
 use quorate_proto::money::{AmountRule, ByCurrency};
 use quorate_proto::question::LimitUnit;
-use quorate_proto::reading;
-use quorate_proto::reading::ReadingRules;
+use quorate_proto::reading::{self, ReadingRules};
 use quorate_proto::spelling::{GROUP_SEPARATOR, grouped, joined};
-use sha2::{Digest, Sha256};
+use sha2::{Digest, Sha256, Sha512};
 
 use crate::replay;
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::shard::run::head::Head;
+use crate::shard::storage::keys::Key;
 use crate::store::Fatal;
 
 /// One limit, with its name and its rule.
 #[derive(Clone, Copy)]
-pub(super) struct BoundLimit<'a> {
-    pub(super) name: &'a str,
-    pub(super) limit: &'a Limit,
-    pub(super) rule: &'a ActionRule,
+pub(crate) struct BoundLimit<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) limit: &'a Limit,
+    pub(crate) rule: &'a ActionRule,
 }
 
 /// What one call adds under one limit.
-pub(super) struct Demands {
+pub(crate) struct Demands {
     /// One demand for each currency, and for each form of the limit's values.
-    pub(super) all: Vec<Demand>,
+    pub(crate) all: Vec<Demand>,
     /// Why the limit cannot judge the call. If only one of its currencies is the reason, the others still count.
-    pub(super) doubt: Option<String>,
+    pub(crate) doubt: Option<String>,
 }
 
 impl<'a> BoundLimit<'a> {
-    pub(super) fn all(rule: &'a ActionRule) -> impl Iterator<Item = Self> {
+    pub(crate) fn all(rule: &'a ActionRule) -> impl Iterator<Item = Self> {
         rule.limits.iter().map(move |(name, limit)| Self { name, limit, rule })
     }
 
     /// Returns what a call that begins at `begun` needs of the limit's counters.
-    pub(super) fn demands(self, facts: Facts<'_>, arguments: &Value, begun: Timestamp) -> Result<Demands, Fatal> {
+    pub(crate) fn demands(self, facts: Facts<'_>, arguments: &Value, begun: Timestamp) -> Result<Demands, Fatal> {
         let reading = replay::reading_rules(facts.store())?;
         let (forms, amounts) = match (self.forms(facts, arguments, reading)?, self.amounts(arguments, reading)) {
             (Ok(forms), Ok(amounts)) => (forms, amounts),
@@ -149,7 +149,7 @@ impl<'a> BoundLimit<'a> {
     }
 
     /// Whether each call adds the same to the same counters, and for as long. How much they may hold does not matter.
-    pub(super) fn counts_like(self, other: BoundLimit<'_>) -> bool {
+    pub(crate) fn counts_like(self, other: BoundLimit<'_>) -> bool {
         let counting = |limit: &Limit| Limit {
             at_most: limit.at_most.keys().map(|code| (code.clone(), Amount::ONE)).collect(),
             waits: false,
@@ -162,7 +162,7 @@ impl<'a> BoundLimit<'a> {
     }
 
     /// Changes with each part of the limit.
-    pub(super) fn digest(self) -> String {
+    pub(crate) fn digest(self) -> String {
         let parts = vec![
             Value::from(self.name),
             self.limit.to_json().into(),
@@ -172,7 +172,12 @@ impl<'a> BoundLimit<'a> {
     }
 }
 
-pub(super) fn short_hash(text: &str) -> [u8; 16] {
+/// Homes store it, so the result must never change. It is longer than the request ids of clients.
+pub fn anchor(counter: &CounterId) -> String {
+    format!("limit {}", hex(&Sha512::digest(Key::Counter { counter: counter.clone() }.encode())))
+}
+
+pub(crate) fn short_hash(text: &str) -> [u8; 16] {
     let digest = Sha256::digest(text);
     std::array::from_fn(|index| digest[index])
 }

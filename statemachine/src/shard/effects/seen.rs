@@ -12,8 +12,8 @@ use quorate_proto::forecast::Demand;
 use quorate_proto::share_name;
 use serde::{Deserialize, Serialize};
 
-use crate::shard::actions::plan::Plan;
-use crate::shard::run::gates::Facts;
+use super::plan::Plan;
+use crate::shard::run::facts::Facts;
 use crate::store::Fatal;
 
 /// One finding of a limit. Clients return it as a text, such as `1:0a1b2c3d4e5f6071:EUR:50480`.
@@ -74,6 +74,7 @@ struct Approver {
 }
 
 /// The people who have accepted that an action does not fit a limit.
+#[derive(Default)]
 pub(crate) struct LimitAcceptances {
     all: Vec<Approver>,
     /// Whether as many people have accepted as an answer to the question needs.

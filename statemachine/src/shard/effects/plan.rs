@@ -6,18 +6,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::{StepIndex, StepKind};
-use quorate_proto::codec;
 use quorate_proto::released_texts::{HEADING, QUESTION_HEADING, TOO_LONG};
 use quorate_proto::tools::ToolCall;
+use quorate_proto::{RunId, codec};
 use serde::{Deserialize, Serialize};
 
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, Shown, ToolEvent};
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::shard::run::head::{Head, Pointer, StepHead};
 use crate::shard::run::journal::Journal;
-use crate::shard::storage::keys::Key;
-use crate::store::Fatal;
+use crate::shard::storage::keys::{Key, Tag};
+use crate::shard::storage::read::for_each;
+use crate::store::{Fatal, Read};
 
 /// Maximum size of the arguments of all proposals in a run, including those that were withdrawn or repeated.
 pub(crate) const BYTES_MAX: u64 = 4 << 20;
@@ -80,8 +81,11 @@ pub(crate) struct Action {
 
 impl ActionRow {
     pub(crate) fn of(facts: Facts<'_>, number: u32) -> Result<Self, Fatal> {
-        let run = facts.head.run;
-        facts.row(&Key::Action { run, number })?.ok_or_else(|| Fatal(format!("run {run} has lost action {number}")))
+        Self::find(facts, number)?.ok_or_else(|| Fatal(format!("run {} has lost action {number}", facts.head.run)))
+    }
+
+    pub(crate) fn find(facts: Facts<'_>, number: u32) -> Result<Option<Self>, Fatal> {
+        facts.row(&Key::Action { run: facts.head.run, number })
     }
 
     pub(crate) fn store(&self, change: &mut Change, number: u32) {
@@ -128,6 +132,23 @@ impl Plan {
         change.rows.put(&Key::Plan { run: change.head.run }, codec::encode(self));
     }
 
+    /// Visits each run of the shard that has a plan.
+    pub(crate) fn for_each_run(
+        store: &dyn Read,
+        mut visit: impl FnMut(RunId) -> Result<(), Fatal>,
+    ) -> Result<(), Fatal> {
+        for_each(store, Tag::Plan.all(), |key, _| {
+            let Some(Key::Plan { run }) = Key::decode(key) else { return Ok(()) };
+            visit(run)
+        })
+    }
+
+    /// Lets the next call judge its queue again, since the sums have changed.
+    pub(crate) fn forget_judgements(change: &mut Change) -> Result<(), Fatal> {
+        Self { progress: BTreeMap::new(), ..Self::of(Facts::of(change))? }.store(change);
+        Ok(())
+    }
+
     pub(crate) fn draft(&self, head: &Head, position: u32) -> Option<&List> {
         self.lists.get(&position).filter(|list| list.is_draft(&head.steps[position as StepIndex]))
     }
@@ -164,7 +185,7 @@ impl Plan {
     }
 
     /// A draft ends with its claim, unless it was submitted and a person judges it for a check. Returns whether one has ended.
-    pub(super) fn drop_abandoned_drafts(&mut self, head: &Head) -> bool {
+    pub(crate) fn drop_abandoned_drafts(&mut self, head: &Head) -> bool {
         let before = self.lists.len();
         self.lists.retain(|position, list| {
             let step = &head.steps[*position as StepIndex];

@@ -9,7 +9,7 @@ use quorate_proto::reading::Finding;
 use quorate_proto::views::Reason;
 use quorate_views::Raw;
 
-use crate::shard::tools::objection::Violation;
+use super::objection::Violation;
 
 pub(super) struct EvaluatedCheck<'a> {
     pub(super) tool: &'a str,

@@ -2,21 +2,22 @@
 
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
+use quorate_proto::RunId;
 use quorate_proto::codec::{self, Named};
-use quorate_proto::question::{Answer, Question, QuestionKind, StopCause};
+use quorate_proto::question::{Answer, EarlierEffects, Question, QuestionKind, StopCause};
 use serde::{Deserialize, Serialize};
 
+use super::comparison::with_destination;
+use super::plan::Plan;
 use super::seen::Acceptance;
-use crate::replay;
+use crate::digest::key_after;
 use crate::replay::questions::subjects;
-use crate::shard::actions::comparison::with_destination;
-use crate::shard::actions::plan::Plan;
-use crate::shard::run::advance::position;
+use crate::replay::{self, Level};
 use crate::shard::run::change::Change;
-use crate::shard::run::gates::Facts;
-use crate::shard::run::head::{Completion, StepHead};
-use crate::shard::storage::keys::Key;
-use crate::store::Fatal;
+use crate::shard::run::facts::Facts;
+use crate::shard::run::head::{Completion, position};
+use crate::shard::storage::keys::{Key, Tag};
+use crate::store::{Fatal, Read};
 
 /// `attempt` is how often the step had completed before, so a rework ends such a waiver.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,10 +34,43 @@ pub(crate) enum Waiver {
     Expiry { step: u32, approval: String },
     /// An approver has seen that an action does not fit a limit.
     Accepted(Acceptance),
-    /// The actions of this tool in the list of this [round](crate::shard::actions::effects::round) repeat no earlier effect.
+    /// The actions of this tool in the list of this round repeat no earlier effect. Only feature level 7 asks for it.
     EarlierEffects { step: u32, tool: String, round: u64, of_other_cluster: bool },
     /// Allows nothing by itself. The entries of later calls name it as a consent.
     Answer(StoredAnswer),
+    /// The open calls of the step repeat none of these effects.
+    Effects { step: u32, shown: EarlierEffects },
+}
+
+impl Waiver {
+    fn covers(&self, wanted: &Self) -> bool {
+        match (self, wanted) {
+            (Self::Effects { step, shown }, Self::Effects { step: asked_in, shown: asked }) => {
+                step == asked_in && shown.include(asked)
+            }
+            _ => self == wanted,
+        }
+    }
+}
+
+/// Where a question is asked.
+#[derive(Clone, Copy)]
+pub(crate) struct Place {
+    /// The position of the step.
+    pub(super) step: u32,
+    /// How often the step had completed before.
+    pub(super) attempt: usize,
+    pub(super) level: Level,
+}
+
+impl Place {
+    pub(crate) fn of(facts: Facts<'_>, step: StepIndex) -> Result<Self, Fatal> {
+        Ok(Self {
+            step: position(step)?,
+            attempt: facts.head.steps[step].history.len(),
+            level: Level::of(facts.store())?,
+        })
+    }
 }
 
 /// An answer that has changed which calls a step makes.
@@ -61,7 +95,7 @@ pub(crate) struct Granted {
 }
 
 /// The waivers of a run that concern one step.
-pub(crate) struct Waivers(Vec<Granted>);
+pub(crate) struct Waivers(pub(super) Vec<Granted>);
 
 impl Waivers {
     pub(crate) fn of(facts: Facts<'_>, plan: &Plan, step: StepIndex) -> Result<Self, Fatal> {
@@ -69,7 +103,12 @@ impl Waivers {
     }
 
     pub(crate) fn get(&self, waiver: &Waiver) -> Option<&Granted> {
-        self.0.iter().rfind(|granted| granted.waiver == *waiver)
+        self.0.iter().rfind(|granted| granted.waiver.covers(waiver))
+    }
+
+    /// Whether people have allowed all that a return would.
+    pub(super) fn answer(&self, question: &Question, place: Place) -> bool {
+        asked_for(question, place).iter().all(|waiver| self.get(waiver).is_some())
     }
 
     pub(crate) fn acceptances(&self, action: u32) -> impl Iterator<Item = &Acceptance> {
@@ -114,9 +153,18 @@ fn stored(facts: Facts<'_>) -> Result<Vec<Granted>, Fatal> {
     Ok(row.unwrap_or_default().0)
 }
 
-/// What a return of the step at this position allows.
-pub(crate) fn asked_for(question: &Question, step: u32, state: &StepHead) -> Vec<Waiver> {
-    let attempt = state.history.len();
+/// The first run of the shard after this one in which people have answered a question about calls.
+pub(crate) fn next_run(store: &dyn Read, after: Option<RunId>) -> Result<Option<RunId>, Fatal> {
+    let mut keys = Tag::Waivers.all();
+    if let Some(run) = after {
+        keys.start = key_after(&Key::Waivers { run }.encode());
+    }
+    let key = store.scan(keys, false, 1)?.pop().and_then(|(key, _)| Key::decode(&key));
+    Ok(if let Some(Key::Waivers { run }) = key { Some(run) } else { None })
+}
+
+/// What a return of the step allows.
+pub(crate) fn asked_for(question: &Question, Place { step, attempt, level }: Place) -> Vec<Waiver> {
     match question {
         Question::StoppedCall(stopped) => {
             let waiver = |cause: &StopCause| match cause {
@@ -132,9 +180,12 @@ pub(crate) fn asked_for(question: &Question, step: u32, state: &StepHead) -> Vec
             vec![Waiver::Schema { step, attempt, tool: tool.clone(), schema }]
         }
         Question::PassedOverAction { earlier: None, .. } => vec![Waiver::PassedOver { step, attempt }],
-        Question::PassedOverAction { tool, earlier: Some(earlier), .. } => {
+        Question::PassedOverAction { tool, earlier: Some(earlier), .. } if !level.has(replay::EFFECTS_OF_RUN) => {
             let of_other_cluster = earlier.are_of_other_cluster();
             vec![Waiver::EarlierEffects { step, tool: tool.clone(), round: earlier.round, of_other_cluster }]
+        }
+        Question::PassedOverAction { earlier: Some(earlier), .. } | Question::PassedOverCall { earlier, .. } => {
+            vec![Waiver::Effects { step, shown: earlier.clone() }]
         }
         Question::ExpiredApproval { approval, .. } => vec![Waiver::Expiry { step, approval: approval.clone() }],
         Question::UnknownCall { .. }
@@ -154,7 +205,7 @@ pub(crate) fn grant(
     person: &str,
     limits: &[String],
 ) -> Result<(), Fatal> {
-    let mut waivers = asked_for(question, position(step)?, &change.head.steps[step]);
+    let mut waivers = asked_for(question, Place::of(Facts::of(change), step)?);
     waivers.retain(|waiver| !matches!(waiver, Waiver::Limit { name, .. } if !limits.contains(name)));
     if !replay::QUESTIONS.applies(change.store)? {
         return subjects::grant(change, &waivers, person);

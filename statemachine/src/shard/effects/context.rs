@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::replay;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Amendment, Event, ToolEvent};
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::shard::run::head::Pointer;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::Key;
@@ -32,15 +32,18 @@ pub struct Context {
     /// Each is the place of a [`ToolEvent::Explained`].
     refusals: Vec<Pointer>,
     /// Each with the position of its approval.
-    pub(super) amendments: Vec<(u32, Pointer)>,
+    pub(crate) amendments: Vec<(u32, Pointer)>,
+    /// The corrected actions that are in a draft in place of the agent's proposal, each with the number of that proposal.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) stand_ins: BTreeMap<u32, u32>,
 }
 
-pub(super) struct RecordedAmendment {
-    pub(super) approval: StepIndex,
-    pub(super) revision: u64,
-    pub(super) by: String,
-    pub(super) at: Timestamp,
-    pub(super) amendment: Amendment,
+pub(crate) struct RecordedAmendment {
+    pub(crate) approval: StepIndex,
+    pub(crate) revision: u64,
+    pub(crate) by: String,
+    pub(crate) at: Timestamp,
+    pub(crate) amendment: Amendment,
 }
 
 impl Context {
@@ -52,7 +55,7 @@ impl Context {
         Ok(read::row(store, &Key::ActionContext { run })?.map_or_default(|Named(context)| context))
     }
 
-    pub(super) fn store(&self, change: &mut Change) {
+    pub(crate) fn store(&self, change: &mut Change) {
         change.rows.put(&Key::ActionContext { run: change.head.run }, codec::encode(&Named(self)));
     }
 
@@ -63,7 +66,7 @@ impl Context {
         Ok(has_room && replay::TOOL_DEFINITIONS.applies(store)?)
     }
 
-    pub(super) fn has_definition(&self, tool: &str) -> bool {
+    pub(crate) fn has_definition(&self, tool: &str) -> bool {
         self.definitions.contains_key(tool)
     }
 
@@ -74,7 +77,7 @@ impl Context {
     }
 
     /// Returns the definition of each tool, as of the head's revision.
-    pub(super) fn definitions(&self, facts: Facts<'_>) -> Result<Object, Fatal> {
+    pub(crate) fn definitions(&self, facts: Facts<'_>) -> Result<Object, Fatal> {
         let mut all = Object::new();
         for (tool, _) in self.definitions.iter().filter(|(_, place)| place.revision <= facts.head.revision) {
             all.set(tool.as_str(), self.definition(facts.journal, tool)?);
@@ -83,7 +86,7 @@ impl Context {
     }
 
     /// The first refused calls, each with its objection.
-    pub(super) fn refusals(&self, journal: &Journal) -> Result<Vec<(ToolCall, Object)>, Fatal> {
+    pub(crate) fn refusals(&self, journal: &Journal) -> Result<Vec<(ToolCall, Object)>, Fatal> {
         let read = |place: &Pointer| {
             let refused = event_at(journal, Pointer { index: 0, ..*place })?;
             let ToolEvent::Refused { call, .. } = refused else { return Err(lost()) };
@@ -94,7 +97,7 @@ impl Context {
     }
 
     /// Returns the run's amendments, as of the head's revision.
-    pub(super) fn recorded_amendments(&self, facts: Facts<'_>) -> Result<Vec<RecordedAmendment>, Fatal> {
+    pub(crate) fn recorded_amendments(&self, facts: Facts<'_>) -> Result<Vec<RecordedAmendment>, Fatal> {
         let read = |(approval, place): &(u32, Pointer)| {
             let ToolEvent::Amended(amendment) = event_at(facts.journal, *place)? else { return Err(lost()) };
             facts.journal.with_row(place.revision, |row| RecordedAmendment {
@@ -108,13 +111,13 @@ impl Context {
         self.amendments.iter().filter(|(_, place)| place.revision <= facts.head.revision).map(read).collect()
     }
 
-    pub(super) fn is_amended_in(&self, approval: StepIndex) -> bool {
+    pub(crate) fn is_amended_in(&self, approval: StepIndex) -> bool {
         self.amendments.iter().any(|(step, _)| *step as StepIndex == approval)
     }
 }
 
 /// Adds the definitions and refusals of a change.
-pub(super) fn update(change: &mut Change) -> Result<(), Fatal> {
+pub(crate) fn update(change: &mut Change) -> Result<(), Fatal> {
     let Some((revision, row)) = &change.journal.pending else { return Ok(()) };
     let mut added = Context::default();
     for (index, event) in (0..).zip(&row.events) {

@@ -7,6 +7,7 @@ use quorate_views::Fields;
 use quorate_views::texts::OR_ESCALATE;
 
 /// A rule that actions break.
+#[derive(Debug)]
 pub(crate) struct Violation {
     pub(crate) text: String,
     /// The violation in words for people, without pointers where possible.
@@ -22,6 +23,7 @@ impl From<String> for Violation {
 }
 
 /// `advice` is for the model alone.
+#[derive(Debug)]
 pub(crate) enum Objection {
     Require(Vec<Violation>),
     NoTool {

@@ -11,18 +11,27 @@ use quorate_proto::question::{DefinitionDoubt, MovedDestination};
 use quorate_views::actions::Definition;
 
 use super::context::Context;
+use super::plan::Action;
 use crate::replay;
-use crate::shard::run::gates::Facts;
+use crate::shard::run::facts::Facts;
 use crate::store::Fatal;
 
 const SAME: &str = "same:";
 const DIFFERS: &str = "differs:";
 
-pub(super) struct Comparison<'a> {
-    /// Keeps [`DIFFERS`], so that the waiver of a plain hash does not cover a difference that a maker has found.
-    pub(super) hash: Option<&'a str>,
-    pub(super) doubt: Option<DefinitionDoubt>,
+/// A tool that is no longer as the proposer of an action has seen or described it.
+pub(super) struct ToolChange {
+    /// The hash of its present input schema.
+    pub(super) schema: String,
+    pub(super) definition: Option<DefinitionDoubt>,
     pub(super) moved: Option<MovedDestination>,
+}
+
+struct Comparison<'a> {
+    /// Keeps [`DIFFERS`], so that the waiver of a plain hash does not cover a difference that a maker has found.
+    hash: Option<&'a str>,
+    doubt: Option<DefinitionDoubt>,
+    moved: Option<MovedDestination>,
 }
 
 /// The `schema` of an entry.
@@ -30,8 +39,17 @@ pub fn with_destination(schema: &str, destination: &str) -> String {
     format!("{schema}\n{destination}")
 }
 
+impl ToolChange {
+    pub(super) fn of(facts: Facts<'_>, action: &Action, stated: Option<&str>) -> Result<Option<Self>, Fatal> {
+        let Comparison { hash, doubt: definition, moved } = Comparison::of(facts, &action.call.tool, stated)?;
+        let has_other_schema = action.schema.is_some() && action.schema.as_deref() != hash;
+        let is_changed = definition.is_some() || moved.is_some() || has_other_schema;
+        Ok(is_changed.then(|| Self { schema: hash.unwrap_or_default().to_owned(), definition, moved }))
+    }
+}
+
 impl<'a> Comparison<'a> {
-    pub(super) fn of(facts: Facts<'_>, tool: &str, stated: Option<&'a str>) -> Result<Self, Fatal> {
+    fn of(facts: Facts<'_>, tool: &str, stated: Option<&'a str>) -> Result<Self, Fatal> {
         let context = Context::of(facts)?;
         let has_destinations = replay::DESTINATIONS.applies(facts.store())?;
         let Some((schema, to)) = stated.and_then(|text| text.split_once('\n')).filter(|_| has_destinations) else {

@@ -6,9 +6,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_proto::tools::{CallOutcome, Try};
+use agentprocess::StepIndex;
+use quorate_proto::tools::{CallOutcome, CallResult, Try};
 
 use super::calls::{CallKind, CallRow, Calls, WHOLE_CLAIM};
+use super::identity::identity;
+use super::new_call::NewCall;
+use super::results;
+use crate::replay;
+use crate::shard::run::change::Change;
+use crate::shard::run::event::{Event, ToolEvent};
+use crate::store::Fatal;
 
 /// A number names an earlier call of the step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,13 +32,26 @@ pub(crate) enum RepeatDecision {
 }
 
 impl RepeatDecision {
+    /// Compares a direct call with the earlier ones of its step.
+    pub(super) fn of(change: &Change, new: &NewCall, in_try: Option<Try>, is_single: bool) -> Result<Self, Fatal> {
+        let NewCall { calls, row, .. } = new;
+        if !calls.has_details {
+            return Ok(replay::level_4::plan_repeat(calls, row, &change.head.steps[calls.position as StepIndex]));
+        }
+        let decision = plan(calls, row, in_try, is_single, &BTreeSet::new());
+        if matches!(decision, Self::Ambiguous(_)) && in_try.is_none() && replay::REFUSED_TWINS.applies(change.store)? {
+            return Ok(plan(calls, row, in_try, is_single, &refused_in_claim(change, calls)?));
+        }
+        Ok(decision)
+    }
+
     fn with_key_of(row: &CallRow) -> Self {
         Self::Make { identity: row.identity.clone(), effect: row.effect }
     }
 }
 
 /// `is_single`: the rule allows only one effect. `asked_again` has the digests of the calls that the agent has asked for in vain.
-pub(super) fn plan(
+fn plan(
     calls: &Calls,
     new: &CallRow,
     in_try: Option<Try>,
@@ -114,4 +135,45 @@ fn open_key<'a>(calls: &'a Calls, new: &CallRow, effects: &[(u32, &CallRow)]) ->
 fn with_new_key(calls: &Calls, new: &CallRow) -> RepeatDecision {
     let last = calls.rows.iter().filter(|old| old.identity == new.identity).map(|old| old.effect).max();
     RepeatDecision::Make { identity: new.identity.clone(), effect: last.map_or(1, |last| last + 1) }
+}
+
+/// The digests of the calls that the present claim was refused. An agent without tries gets the result of a repeat in such a refusal.
+fn refused_in_claim(change: &Change, calls: &Calls) -> Result<BTreeSet<String>, Fatal> {
+    let mut digests = BTreeSet::new();
+    for revision in (1..=change.head.revision).rev() {
+        for event in change.journal.row(revision)?.events {
+            if matches!(event, Event::Claimed { step, .. } if step == calls.position) {
+                return Ok(digests);
+            }
+            if let Event::Tool { step, event } = event
+                && let ToolEvent::Refused { call, .. } = *event
+                && step == calls.position
+            {
+                digests.insert(identity((calls.run, step), &call, None));
+            }
+        }
+    }
+    Ok(digests)
+}
+
+/// Continues "That call was made, and".
+pub(super) fn what_became(change: &Change, calls: &Calls, number: u32) -> Result<String, Fatal> {
+    let recorded = calls.get(number).and_then(CallRow::recorded);
+    // Revisions start at 1, and a backtest has none.
+    if recorded == Some(0) {
+        return Ok("it has ended.".to_owned());
+    }
+    let result =
+        recorded.map(|revision| results::result(&change.journal, revision)).transpose()?.map(results::shortened);
+    Ok(match result {
+        Some(CallResult { outcome: CallOutcome::Done, text, .. }) => {
+            format!("it succeeded. Continue with its result: {text}")
+        }
+        Some(CallResult { outcome: CallOutcome::Failed, text, .. }) => {
+            format!("it failed. It may have had an effect, so only a person can allow a repeat. Its result was: {text}")
+        }
+        Some(_) | None => {
+            "its outcome is unknown. An owner must say whether it happened. Escalate the step.".to_owned()
+        }
+    })
 }

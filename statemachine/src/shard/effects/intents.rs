@@ -1,0 +1,168 @@
+//! Names the intent records of a call, and reads those of other clusters.
+//!
+//! A call has an object of its own, which only one cluster can create. An action is also listed under its run. For example, a cluster
+//! pays an invoice, and is lost before its backup has the proposal. After the restore, the agent words the purpose differently, so the
+//! call's own object does not exist. But no action of the run explains the listed call, so it is an [earlier effect](super::earlier).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use agentprocess::hex;
+use agentprocess::json::{Value, canonical};
+use agentprocess::time::Timestamp;
+use quorate_proto::actions::ActionRule;
+use quorate_proto::limits::{Announcement, Clearance, CounterId, Obstacle};
+use quorate_proto::question::EarlierEffect;
+
+use super::demand::{BoundLimit, anchor, short_hash};
+use super::effect::Effect;
+use super::ledger::Ledger;
+use super::new_call::NewCall;
+use super::plan::ActionRow;
+use super::waivers::Waivers;
+use super::{earlier, lineage};
+use crate::replay;
+use crate::shard::run::facts::Facts;
+use crate::store::Fatal;
+
+/// Ends the listed name of a call that an approver has corrected. It is no digit of a name.
+const CORRECTED: &str = "x";
+
+pub(super) struct Intents {
+    /// The name of the call's own object.
+    pub(super) own: String,
+    pub(super) listings: Vec<Announcement>,
+    /// The calls that other clusters have listed, and that equal no action of the run.
+    pub(super) unexplained: Vec<EarlierEffect>,
+}
+
+/// The objects that the next try of a call would create.
+#[derive(Clone, Debug)]
+pub struct CallObjects {
+    pub own: Announcement,
+    /// The announcements for the call's values of `once_for`.
+    pub values: Vec<Announcement>,
+}
+
+impl Intents {
+    /// A direct call has no `effect`.
+    pub(super) fn of(
+        ledger: &Ledger<'_>,
+        new: &NewCall,
+        effect: Option<&Effect>,
+        clearance: &Clearance,
+    ) -> Result<Self, Fatal> {
+        let facts = ledger.facts;
+        let mut intents = Self { own: own_name(facts, new, effect)?, listings: Vec::new(), unexplained: Vec::new() };
+        let Some(effect) = effect else { return Ok(intents) };
+        let start = start_request(facts)?.filter(|request| !request.is_empty());
+        let start = start.unwrap_or_else(|| facts.head.run.to_string());
+        let folder = |parts: &[&str]| {
+            let all = [&*facts.head.process, &*start].into_iter().chain(parts.iter().copied());
+            object_name(&facts.head.org, &canonical(&all.map(Value::from).collect::<Vec<_>>().into()))
+        };
+        // A cluster of feature level 7 has listed its calls only there.
+        if replay::STEP_ANNOUNCEMENTS.applies(facts.store())? {
+            let of_step = folder(&[&facts.process.steps[effect.step()].id, &new.call.tool]);
+            intents.listings.push(Announcement::in_step(&of_step, &intents.own));
+        }
+        if replay::EFFECTS_OF_RUN.applies(facts.store())? {
+            let mark = if lineage::is_corrected(facts, effect.action.number)? { CORRECTED } else { "" };
+            intents.listings.push(Announcement::in_step(&folder(&[]), &format!("{}{mark}", intents.own)));
+        }
+        let mut foreign = listed_calls(clearance);
+        foreign.remove(intents.own.as_str());
+        if !foreign.is_empty() {
+            let known = known_calls(ledger, effect)?;
+            foreign.retain(|name, _| !known.contains(*name));
+        }
+        let as_effect = |(at, is_corrected)| EarlierEffect::OtherCluster { at, is_corrected };
+        intents.unexplained = foreign.into_values().map(as_effect).collect();
+        Ok(intents)
+    }
+}
+
+impl CallObjects {
+    /// Ignores `announce` and `unless_approved`, since another cluster can have had other rules and approvals.
+    pub(crate) fn of(ledger: &Ledger<'_>, rule: &ActionRule, effect: &Effect, new: &NewCall) -> Result<Self, Fatal> {
+        let (waivers, arguments) = (ledger.waivers(effect.step())?, Value::from(new.call.arguments.clone()));
+        let mut values = Vec::new();
+        for bound in BoundLimit::all(rule).filter(|bound| bound.limit.per.is_none()) {
+            for demand in bound.demands(ledger.facts, &arguments, new.row.details.at)?.all {
+                values.push(next_object(name_of_value(&demand.counter), &waivers));
+            }
+        }
+        Ok(Self { own: next_object(own_name(ledger.facts, new, Some(effect))?, &waivers), values })
+    }
+}
+
+pub(super) fn next_object(name: String, waivers: &Waivers) -> Announcement {
+    Announcement { number: waivers.last_announcement(&name).map_or(0, |(accepted, _)| accepted + 1), name }
+}
+
+/// The name of the object for a value of `once_for`.
+pub(super) fn name_of_value(counter: &CounterId) -> String {
+    object_name(&counter.org, &anchor(counter))
+}
+
+fn object_name(org: &str, identity: &str) -> String {
+    hex(&short_hash(&format!("{org} {identity}")))
+}
+
+/// A direct call can have arguments that are hashed with the run's id, so it is known only by its key.
+fn own_name(facts: Facts<'_>, new: &NewCall, effect: Option<&Effect>) -> Result<String, Fatal> {
+    match start_request(facts)?.zip(effect) {
+        Some((start, effect)) => name_of_action(facts, &start, effect),
+        None => Ok(object_name(&facts.head.org, &new.row.key())),
+    }
+}
+
+/// A lost run that starts again has a new id, and so new idempotency keys. It keeps the request id of its start.
+fn start_request(facts: Facts<'_>) -> Result<Option<String>, Fatal> {
+    facts.journal.with_row(1, |row| row.write.as_ref().map(|write| write.request.clone()))
+}
+
+/// What an action has in common with itself in another cluster.
+fn name_of_action(facts: Facts<'_>, start: &str, effect: &Effect) -> Result<String, Fatal> {
+    let (mut arguments, mut copy) = (Value::from(effect.call.arguments.clone()), effect.copy);
+    if !replay::EFFECTS_OF_RUN.applies(facts.store())? {
+        copy = replay::level_7::undo_corrections(facts, effect.action.number, &mut arguments)?.unwrap_or(copy);
+    }
+    let step = &facts.process.steps[effect.step()].id;
+    let names = [&*facts.head.process, start, step, &effect.call.tool, &copy.to_string()].map(Value::from);
+    Ok(object_name(&facts.head.org, &canonical(&names.into_iter().chain([arguments]).collect::<Vec<_>>().into())))
+}
+
+/// The time of each call that other clusters have listed, and whether it was corrected. The key is the name of its own object.
+fn listed_calls(clearance: &Clearance) -> BTreeMap<&str, (Option<Timestamp>, bool)> {
+    let mut calls = BTreeMap::<_, (Option<Timestamp>, bool)>::new();
+    for obstacle in &clearance.obstacles {
+        if let Obstacle::Announced(found, at) = obstacle
+            && let Some((_, name)) = found.step_and_call()
+        {
+            let (known_at, is_corrected) = calls.entry(name.trim_end_matches(CORRECTED)).or_default();
+            *known_at = known_at.or(*at);
+            *is_corrected |= name.ends_with(CORRECTED);
+        }
+    }
+    calls
+}
+
+/// The names of the actions that the run has called, or that will look for their own object before their call.
+fn known_calls(ledger: &Ledger<'_>, own: &Effect) -> Result<BTreeSet<String>, Fatal> {
+    let facts = ledger.facts;
+    let mut names = BTreeSet::new();
+    let Some(start) = start_request(facts)? else { return Ok(names) };
+    let mut listed = BTreeSet::from_iter(ledger.queue(own.step()));
+    if replay::EFFECTS_OF_RUN.applies(facts.store())? {
+        listed = earlier::explained_actions(ledger);
+    }
+    for number in 1..=ledger.plan.last {
+        if listed.contains(&number) || ActionRow::of(facts, number)?.call.is_some() {
+            let effect = Effect::of(facts, number)?;
+            if effect.missing_result.is_none() {
+                names.insert(name_of_action(facts, &start, &effect)?);
+            }
+        }
+    }
+    Ok(names)
+}
