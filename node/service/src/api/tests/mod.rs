@@ -32,6 +32,7 @@ mod input_files;
 mod limits;
 mod lists;
 pub(crate) mod logs;
+mod missing_agents;
 mod money;
 mod outcomes;
 mod pages;
