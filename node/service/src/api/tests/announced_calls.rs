@@ -108,8 +108,8 @@ fn a_call_that_did_not_happen_is_made_once_after_the_confirmation() {
             confirm(&run, "olga").unwrap();
         }
         assert_eq!(run.attempt("done"), "begins");
-        // Each cluster has announced the call, its value, and its step.
-        assert_eq!(store.count(), 6);
+        // Each cluster has announced the call and its value. It has listed the call under its step and under its run.
+        assert_eq!(store.count(), 8);
         assert_verifies(&run);
     }
 }

@@ -65,7 +65,7 @@ fn only_one_history_makes_a_call_unasked() {
     let [in_new, in_third] = [&new, &third].map(|to| restored(&run, to));
     assert_eq!(run.attempt("not_made"), "begins");
     old.advance(60);
-    assert_eq!((run.attempt("not_made").as_str(), store.count()), ("begins", 2));
+    assert_eq!((run.attempt("not_made").as_str(), store.count()), ("begins", 3));
 
     for other in [&in_new, &in_third] {
         assert_has(&other.attempt("done"), UNKNOWN);
@@ -116,7 +116,7 @@ fn an_action_waits_while_the_store_is_down_unless_its_rule_opts_out() {
     assert_eq!(run.states(), ["open"]);
     assert_eq!(Payouts::new(&other, "announce: false").pay(r#""amount":48"#), "begins");
     store.is_down.store(false, Relaxed);
-    assert_eq!((run.attempt("done").as_str(), store.count()), ("begins", 2));
+    assert_eq!((run.attempt("done").as_str(), store.count()), ("begins", 3));
 }
 
 #[test]
