@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use agentprocess::StepKind;
-use quorate_proto::tools::{CallAnswer, CallOutcome};
+use quorate_proto::tools::{CallAnswer, CallOutcome, ToolCall};
 use quorate_statemachine::shard::event::{Event, JournalRow, Record, ToolEvent};
 use serde_json::Value;
 
@@ -25,7 +25,14 @@ use crate::world::elapsed;
 struct Proposal {
     tool: String,
     arguments: Value,
+    made_in: String,
     copy: u32,
+}
+
+impl Proposal {
+    fn new(call: &ToolCall, made_in: &str, copy: u32) -> Self {
+        Self { tool: call.tool.clone(), arguments: to_json(call.arguments.clone()), made_in: made_in.to_owned(), copy }
+    }
 }
 
 /// The actions of a run, as its journal tells them. Steps are positions.
@@ -164,8 +171,8 @@ impl Actions {
 
     fn allows(&self, row: &JournalRow, step: u32, is_payment: bool, event: &ToolEvent) -> bool {
         match event {
-            ToolEvent::Proposed { action, call, copy, .. } => {
-                let new = Proposal { tool: call.tool.clone(), arguments: to_json(call.arguments.clone()), copy: *copy };
+            ToolEvent::Proposed { action, call, copy, made_in, .. } => {
+                let new = Proposal::new(call, made_in, *copy);
                 self.proposals.iter().all(|(number, old)| (number == action) == (*old == new))
             }
             ToolEvent::Fixed { actions } => {
@@ -225,9 +232,8 @@ impl Actions {
 
     fn add_call(&mut self, step: u32, event: &ToolEvent) {
         match event {
-            ToolEvent::Proposed { action, call, copy, .. } => {
-                let arguments = to_json(call.arguments.clone());
-                self.proposals.insert(*action, Proposal { tool: call.tool.clone(), arguments, copy: *copy });
+            ToolEvent::Proposed { action, call, copy, made_in, .. } => {
+                self.proposals.insert(*action, Proposal::new(call, made_in, *copy));
                 self.drafts.entry(step).or_default().insert(*action);
             }
             ToolEvent::Amended(amendment) => {

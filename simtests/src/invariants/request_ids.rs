@@ -20,11 +20,15 @@ pub fn check(runs: &[Run], requests: &Requests) {
         let accepted =
             attempts.iter().filter_map(|attempt| Some((attempt.call, attempt.answer?.received, attempt.data()?)));
         let Some((call, accepted_at, original)) = accepted.min_by_key(|(_, received, _)| *received) else {
-            // The refusal of a paused call ends its claim.
-            let is_paused =
-                |answer: &Answer| answer.result.as_ref().is_err_and(|it| it["issues"][0] == "writes_paused");
+            // The refusal of a call ends its claim if the writes are paused, or if a person gets the step.
+            let ends_claim = |answer: &Answer| {
+                answer
+                    .result
+                    .as_ref()
+                    .is_err_and(|it| it["issues"][0] == "writes_paused" || it["issues"][1] == "escalated")
+            };
             require!(
-                effects.is_empty() || attempts.iter().any(|attempt| attempt.answer.is_none_or(is_paused)),
+                effects.is_empty() || attempts.iter().any(|attempt| attempt.answer.is_none_or(ends_claim)),
                 "{request} was refused, but took effect"
             );
             continue;

@@ -101,7 +101,8 @@ impl Api {
             let message = format!(
                 "{DO_NOT_CALL}It could repeat an earlier call of this run or of another cluster, so a person has the step now."
             );
-            return Err(Refusal::new(Code::Conflict, message).with_issues(vec!["call_refused".to_owned()]).into());
+            let issues = ["call_refused", "escalated"].map(str::to_owned).into();
+            return Err(Refusal::new(Code::Conflict, message).with_issues(issues).into());
         }
         let state = self.groups.state_with_own_writes(group_of(token.run)).await?;
         if let Value::Object(fields) = &mut answer

@@ -196,7 +196,9 @@ fn another_route_asks_but_a_deposit_and_an_equal_final_payment_do_not() {
 fn a_direct_call_with_other_bound_values_goes_to_a_person() {
     let server = TestServer::new();
     let run = Refund::new(&server, &tool_calls::tools(", calls: 2"));
-    assert_refused(&run.pay_directly_twice(), "a person has the step now");
+    let refused = run.pay_directly_twice();
+    assert_refused(&refused, "a person has the step now");
+    assert_eq!(text(&refused, "error.issues.1"), "escalated");
     assert_has(&text(&run.item(), "escalation.note"), "The step pay has begun call 1, of shop/refund");
     let offer = run.offer(&caller("olga"));
     assert!(offer.asks(QuestionKind::PassedOverAction) && offer.shows_calls, "{offer:?}");
