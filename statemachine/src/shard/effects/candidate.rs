@@ -190,7 +190,7 @@ impl<'a> Candidate<'a> {
                 new.row.effect = new.calls.last_number() + 1;
             }
             RepeatDecision::Make { identity, effect } => {
-                (new.row.identity, new.row.effect) = (identity.clone(), *effect)
+                (new.row.identity, new.row.effect) = (identity.clone(), *effect);
             }
             RepeatDecision::Repeat(number) | RepeatDecision::Unsettled(number) | RepeatDecision::Ambiguous(number) => {
                 earlier_outcome = repeats::what_became(change, &new.calls, *number)?;

@@ -67,17 +67,16 @@ impl Candidate<'_> {
 
     /// Stores the judgement of the queue. That is only a cache, but replicas of all releases must store it after the same verdicts.
     pub(crate) fn store_judgement(&self, change: &mut Change, verdict: &Verdict) {
-        let is_stored = match verdict {
-            Verdict::Ask(Question::PassedOverAction { earlier, .. }) => {
-                !earlier.as_ref().is_some_and(EarlierEffects::are_of_other_cluster)
-            }
-            Verdict::Ask(question) => {
-                matches!(
-                    question,
-                    Question::ChangedTool { .. } | Question::ExpiredApproval { .. } | Question::Restored { .. }
-                )
-            }
-            other => matches!(other, Verdict::Begin(_)),
+        let is_stored = if let Verdict::Ask(Question::PassedOverAction { earlier, .. }) = verdict {
+            !earlier.as_ref().is_some_and(EarlierEffects::are_of_other_cluster)
+        } else {
+            matches!(
+                verdict,
+                Verdict::Begin(_)
+                    | Verdict::Ask(
+                        Question::ChangedTool { .. } | Question::ExpiredApproval { .. } | Question::Restored { .. }
+                    )
+            )
         };
         if is_stored && matches!(self.origin, Origin::Action(_)) {
             self.plan.store(change);
