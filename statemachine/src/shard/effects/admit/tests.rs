@@ -87,7 +87,11 @@ const DIRECT_CALLS: &[Row] = &[
     ("it is unknown", |it| direct(it).repeat = RepeatDecision::Unsettled(1), "Refuse(Repeat"),
     ("it may be a repeat", |it| direct(it).repeat = RepeatDecision::Ambiguous(1), "Refuse(Repeat"),
     ("it is one too many", |it| it.new.calls.rows.push(row(None)), "Refuse(TooMany"),
-    ("it lacks a bound value", |it| _ = direct(it).values.as_mut().unwrap().set("amount", 48), "Refuse(WrongArguments"),
+    (
+        "it lacks a bound value",
+        |it| _ = direct(it).values.as_mut().expect("values").set("amount", 48),
+        "Refuse(WrongArguments",
+    ),
     ("an approval has not shown it", hide_from_approval, "Refuse(NotApproved"),
     ("an effect is unexplained", |it| it.earlier.effects.push(PAID), "Ask(PassedOverCall"),
     ("people have seen it", |it| answer(it, ROUND, &[PAID], &[PAID]), "Begin"),
@@ -214,7 +218,7 @@ fn grant(it: &mut Candidate<'static>, waiver: Waiver) {
 }
 
 fn answer(it: &mut Candidate<'static>, round: u64, seen: &[EarlierEffect], present: &[EarlierEffect]) {
-    grant(it, Waiver::Effects { step: 0, shown: EarlierEffects::new(round, seen.to_vec()).unwrap() });
+    grant(it, Waiver::Effects { step: 0, shown: EarlierEffects::new(round, seen.to_vec()).expect("an effect") });
     it.earlier.effects = present.to_vec();
 }
 
@@ -264,7 +268,7 @@ fn add_intents(it: &mut Candidate<'static>) {
 
 fn list_foreign_call(it: &mut Candidate<'static>) {
     let listed = EarlierEffect::OtherCluster { at: None, is_corrected: false };
-    and(it, add_intents).intents.as_mut().unwrap().unexplained.push(listed);
+    and(it, add_intents).intents.as_mut().expect("intents").unexplained.push(listed);
 }
 
 fn announced() -> Obstacle {
