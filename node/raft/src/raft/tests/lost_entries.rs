@@ -108,11 +108,15 @@ async fn a_leader_that_wins_the_same_term_twice_is_noticed_when_the_intact_node_
     let reset = wait_for_leader(&nodes).await;
     let (away, intact) = ((reset + 1) % 3, (reset + 2) % 3);
     write(&nodes[reset], 0).await.unwrap();
-    stop_node(&network, &nodes[away]).await;
-    stop_node(&network, &nodes[intact]).await;
-    // With the longest log, this node wins each election.
+    // With the longest log, this node wins each election. If the others stopped first, it would not always append the entry.
+    network.disconnect(nodes[away].node());
+    network.disconnect(nodes[intact].node());
     write(&nodes[reset], 1).await.unwrap_err();
-    stop_node(&network, &nodes[reset]).await;
+    let last = |node: usize| nodes[node].stats()[1].last;
+    assert!(last(reset) > last(away).max(last(intact)));
+    for node in &nodes {
+        stop_node(&network, node).await;
+    }
 
     let mut terms = Vec::new();
     let engines: Vec<_> = engines.iter().map(|engine| Arc::new(engine.crashed())).collect();
