@@ -49,11 +49,6 @@ pub enum Question {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         earlier: Option<EarlierEffects>,
     },
-    /// The same for a call that is no action.
-    PassedOverCall {
-        tool: String,
-        earlier: EarlierEffects,
-    },
     /// The action needs a value that no result of an earlier action has.
     MissingResult {
         action: u32,
@@ -77,6 +72,11 @@ pub enum Question {
     Restored {
         needs_check: bool,
         facts: Vec<String>,
+    },
+    /// Like [`Self::PassedOverAction`], for a call with bound arguments.
+    PassedOverCall {
+        tool: String,
+        earlier: EarlierEffects,
     },
 }
 

@@ -32,14 +32,16 @@ const SOURCES: [&str; 13] = [
 ];
 /// Their fields have names. All releases ignore unknown fields and accept missing optional ones. The first two are stored as JSON, the next
 /// is an answer of an issuer, the fourth is part of a view, and the others are stored in a `Named`.
-const JSON_TYPES: [&str; 28] = [
+const JSON_TYPES: [&str; 30] = [
     "NodeProgress(",
     "GroupProgress(",
     "Answer(",
     "Offer(",
     "AddedToAction(",
     "Breach ",
+    "Context(definitions:",
     "DefinitionDoubt ",
+    "EarlierEffect ",
     "GivenAnswer(",
     "Granted(",
     "History(",
