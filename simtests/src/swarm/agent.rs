@@ -194,6 +194,12 @@ impl Swarm {
             wanted.remove(0);
         }
         wanted[0].follows = false;
+        // If a list has an invoice and later its corrected form, the server cannot tell which one a reference between them means.
+        for index in 1..wanted.len() {
+            let previous = wanted[index - 1].invoice;
+            let is_corrected = |later: &Order| self.bank.cases[case].can_become(previous, later.invoice);
+            wanted[index].follows &= !wanted[index..].iter().any(is_corrected);
+        }
         wanted
     }
 
