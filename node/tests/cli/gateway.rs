@@ -113,7 +113,7 @@ async fn status_with(url: &str, header: &str, value: &str) -> u16 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn dev_makes_a_held_call_after_a_restart_and_keeps_or_replaces_its_key() {
+async fn dev_makes_a_pending_call_after_a_restart_and_keeps_or_replaces_its_key() {
     let bed = Bed::new().await;
     let key_file = bed.data.join("gateway.key");
     let key = || std::fs::read_to_string(&key_file).unwrap();

@@ -41,7 +41,7 @@ pub async fn continue_to_work(sample: &Sample, client: &Client, start: Start) {
     questions::answer_each(client, &sample.recording["questions"]).await;
     proposals_are_made(client, runs, start).await;
     pause_holds(client, &runs["paused"]).await;
-    held_call_is_made(client, &runs["held"]).await;
+    pending_call_is_made(client, &runs["held"]).await;
 
     // She has reassigned this approval, and its process has `second_person`.
     let excluded = decide(client, OWNER, &runs["reassigned"], "approved").await;
@@ -130,7 +130,7 @@ async fn second_effect_needs_a_second_owner(client: &Client, run: &Value) {
 }
 
 /// The release's gateway has held the call. The test makes it with the identity of that gateway.
-async fn held_call_is_made(client: &Client, held: &Value) {
+async fn pending_call_is_made(client: &Client, held: &Value) {
     accept(client, "fin", &held["run"], "approved").await;
     let claim = write(client, "gateway", "claim", json!({ "runId": held["run"], "stepId": "make" })).await;
     let token = &claim["token"];

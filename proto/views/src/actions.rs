@@ -18,6 +18,9 @@ pub struct Actions {
     pub test: bool,
     pub actions: Vec<Action>,
     pub reasons: Vec<Reason>,
+    /// For the holder of a claim: the routes of its step that the gates allow.
+    #[view(optional)]
+    pub routes: Vec<String>,
     /// What the limits know about the actions of an open approval. The node adds these findings, since the counters are in other shards.
     #[view(optional)]
     pub limits: Option<Vec<Value>>,

@@ -3,6 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures_util::future::join;
+use quorate_service::api::ToolId;
 use quorate_service::api::resources::WORK;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
@@ -52,7 +53,14 @@ async fn take_steps(id: &str) -> Option<()> {
         let Some(mut answer) = take.send().await else {
             let (node, caller) = (dice().any(&world().nodes())?, caller(id));
             let waited = node.ask(|node| async move {
-                node.api.wait_for_step(&caller, br#"{"requestId":"w","waitSeconds":1}"#, Instant::now()).await
+                node.api
+                    .wait_for_answer(
+                        &caller,
+                        ToolId::Take.tool(),
+                        br#"{"requestId":"w","waitSeconds":1}"#,
+                        Instant::now(),
+                    )
+                    .await
             });
             return waited.await.ok().map(drop);
         };

@@ -10,6 +10,7 @@ pub mod deposed_leader;
 mod drafts;
 mod fleet;
 pub mod four_eyes;
+mod gateway;
 pub mod give_back;
 pub mod owner;
 pub mod payments;
@@ -102,6 +103,7 @@ pub fn start() -> Vec<AbortOnDropHandle<()>> {
         repeat(3000, webhooks::send),
         repeat(2000, schedules::manage),
         repeat(2500, run_keys::race),
+        repeat(8000, gateway::race),
         repeat(1200, start_run),
         repeat(1200, start_run),
         repeat(400, read),

@@ -60,6 +60,7 @@ mod order;
 pub mod pages;
 pub mod pauses;
 pub mod payouts;
+pub mod pending_calls;
 pub mod people_decide;
 mod placement;
 pub mod progress;

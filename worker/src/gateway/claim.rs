@@ -1,4 +1,4 @@
-//! A claim in which the gateway makes calls: that of an agent, or its own on a held call.
+//! A claim in which the gateway makes calls: that of an agent, or its own on a pending call.
 
 use std::fmt;
 use std::time::Duration;

@@ -3,9 +3,9 @@
 use std::io::{IsTerminal as _, stderr, stdin};
 
 use anyhow::ensure;
+use quorate_views::pending_call::APPROVE;
 use serde_json::json;
 
-use super::held_call::APPROVE;
 use super::review::{likely_secrets, rule_of};
 use crate::tools::{Tool, matches_any};
 

@@ -220,7 +220,7 @@ impl Endpoint {
                 rpc_error(StatusCode::OK, &message.id, -32602, &reason)
             }
             ("tools/call", Some(Params { name, arguments, .. }))
-                if name == "start_run" && self.starts_held_call(*arguments) =>
+                if name == "start_run" && self.starts_pending_call(*arguments) =>
             {
                 let reason =
                     "Only the gateway starts runs of this process. Call the tool that you need, and it does so.";
@@ -230,7 +230,7 @@ impl Endpoint {
         }
     }
 
-    fn starts_held_call(&self, arguments: Option<&RawValue>) -> bool {
+    fn starts_pending_call(&self, arguments: Option<&RawValue>) -> bool {
         let start = arguments.map(|arguments| serde_json::from_str::<Start>(arguments.get()));
         self.gateway
             .args

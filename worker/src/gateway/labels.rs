@@ -1,4 +1,4 @@
-//! The texts about a deferred call that lists, notices and logs show: the name of its run, and its agent's reason. They have no secret.
+//! The texts about a pending call that lists, notices and logs show: the name of its run, and its agent's reason. They have no secret.
 
 use std::cmp::Reverse;
 

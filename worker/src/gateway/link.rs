@@ -189,7 +189,7 @@ impl Link {
         }
     }
 
-    /// The requests also keep a session alive at its server while a held call waits.
+    /// The requests also keep a session alive at its server while a pending call waits.
     async fn watch_sessions(&self) {
         loop {
             sleep(COMPARE_INTERVAL).await;

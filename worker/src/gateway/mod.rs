@@ -1,24 +1,20 @@
 //! `quorate gateway`: an MCP server in front of a company's tool servers, for agents of any vendor (GATEWAY, `docs/reference/gateway.md`).
 //!
 //! `http` takes a request, and passes it on to the `cluster` unless it is about `tools`. A call with a claim goes to `in_claim`, which uses
-//! the worker's [`Caller`](crate::tools::Caller). Any other goes to `held`: it passes as a read, or becomes a run, whose `steps` any replica
-//! does, each in its `turn`. The `pool` has the connections to the tool servers, and `accepted` the tools that an owner trusts.
+//! the worker's [`Caller`](crate::tools::Caller). Any other goes to `without_claim`: it passes as a read, or becomes a pending call. That is a run,
+//! whose `steps` any replica does, each in its `turn`. The `pool` has the connections to the tool servers, and `accepted` the tools that an owner trusts.
 //!
 //! A gateway keeps nothing between two requests but caches and connections, which can be the `sessions` of agents. All else is in the cluster.
 
 mod accepted;
 mod admission;
+mod answer;
 mod args;
 mod claim;
 mod cluster;
 mod content;
-mod decisions;
-mod failures;
+mod current_steps;
 mod folder;
-mod held;
-mod held_call;
-mod history;
-mod holding;
 mod http;
 mod in_claim;
 mod instructions;
@@ -31,9 +27,11 @@ mod pool;
 mod portable;
 mod progress;
 mod review;
+mod runs;
 mod session_log;
 mod sessions;
 mod setup;
+mod start;
 mod status;
 mod steps;
 mod stored_answer;
@@ -41,6 +39,7 @@ mod tasks;
 mod tools;
 mod turn;
 mod withdrawal;
+mod without_claim;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -57,7 +56,7 @@ use uuid::Uuid;
 use self::accepted::AcceptedTools;
 use self::admission::Admission;
 pub use self::args::GatewayArgs;
-use self::failures::FailureCache;
+use self::current_steps::CurrentSteps;
 use self::links::Links;
 pub use self::login::GatewayLoginArgs;
 use self::metrics::Metrics;
@@ -82,7 +81,7 @@ pub struct Gateway {
     toolbox: Arc<Toolbox>,
     pool: Pool,
     admission: Admission,
-    failures: FailureCache,
+    current_steps: CurrentSteps,
     links: Links,
     /// New at each start, as the sessions are.
     replica: String,
@@ -118,7 +117,7 @@ impl Gateway {
             )?,
             pool: Pool::start(&toolbox, &accepted, args.max_calls, &metrics),
             admission: Admission::default(),
-            failures: FailureCache::default(),
+            current_steps: CurrentSteps::default(),
             links: Links::default(),
             replica: Uuid::new_v4().simple().to_string(),
             waiting_steps: Semaphore::new(steps::WAITING_STEPS_MAX),

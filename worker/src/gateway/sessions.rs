@@ -19,7 +19,7 @@ const SESSIONS_MAX: usize = 256;
 /// A session remembers this many warnings to claims.
 const WARNINGS_MAX: usize = 256;
 const IDLE_TIMEOUT: Duration = Duration::from_hours(1);
-/// How long a session waits for the approver of a held call.
+/// How long a session waits for the approver of a pending call.
 const LONG_TIMEOUT: Duration = Duration::from_hours(7 * 24);
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -66,7 +66,7 @@ pub struct Session {
     /// Locked while the session is being recorded in the cluster.
     pub recording: tokio::sync::Mutex<()>,
     expires: Mutex<Instant>,
-    has_held_calls: AtomicBool,
+    has_pending_calls: AtomicBool,
     loss: Mutex<LostSessionState>,
     /// When a claim was told of a call in another session, by the request id of that call.
     warnings: Mutex<VecDeque<(String, Instant)>>,
@@ -86,7 +86,7 @@ impl Session {
             connected: OnceCell::new(),
             recording: tokio::sync::Mutex::default(),
             expires: Instant::now().into(),
-            has_held_calls: false.into(),
+            has_pending_calls: false.into(),
             loss: Mutex::default(),
             warnings: Mutex::default(),
         }
@@ -97,13 +97,13 @@ impl Session {
         *expires = (Instant::now() + span).max(*expires);
     }
 
-    pub fn keep_for_held_call(&self) {
-        self.has_held_calls.store(true, Ordering::Relaxed);
+    pub fn keep_for_pending_call(&self) {
+        self.has_pending_calls.store(true, Ordering::Relaxed);
         self.keep_for(LONG_TIMEOUT);
     }
 
-    pub fn has_held_calls(&self) -> bool {
-        self.has_held_calls.load(Ordering::Relaxed)
+    pub fn has_pending_calls(&self) -> bool {
+        self.has_pending_calls.load(Ordering::Relaxed)
     }
 
     fn has_ended(&self) -> bool {

@@ -8,25 +8,26 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::routing::get;
+use quorate_views::pending_call::{EXECUTE, PROPOSE};
 use quorate_views::server::DescribeAnswer;
 use serde_json::json;
 use tokio::time::sleep;
 
 use super::Gateway;
-use super::held::has_sessions;
-use super::held_call::{MAKE, PROPOSE};
+use super::without_claim::has_sessions;
 use crate::log::log;
 use crate::metrics::CONTENT_TYPE;
 use crate::server::{COPY_PROFILE, COPY_REFUSAL, CallError, SHORT_TIMEOUT};
 
 const PROFILE: &str = "quorate-gateway-1";
+const PENDING_PROFILE: &str = "quorate-pending-1";
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// What the last look at the cluster has found.
 #[derive(Clone, PartialEq)]
 pub enum Status {
     Ready,
-    /// Calls in a claim work, but held calls do not.
+    /// Calls in a claim work, but pending calls do not.
     CannotHold(String),
     Unavailable(String),
     /// The cluster refuses the gateway's own token.
@@ -69,6 +70,11 @@ impl Gateway {
             return Ok(Status::Unavailable(format!("The cluster lacks the profile {PROFILE}. Check --server.")));
         }
         let Some(process) = &self.args.hold else { return Ok(Status::Ready) };
+        if !has(PENDING_PROFILE) {
+            return Ok(Status::Unavailable(format!(
+                "The cluster lacks the profile {PENDING_PROFILE}. Upgrade its nodes before the gateways."
+            )));
+        }
         let about = match self.check_call(None, json!({ "process": process }), SHORT_TIMEOUT).await {
             Err(error) if error.is("not_found") => {
                 return Ok(Status::CannotHold(format!(
@@ -77,11 +83,11 @@ impl Gateway {
             }
             about => about?,
         };
-        if about.steps.contains(&PROPOSE.into()) && about.steps.contains(&MAKE.into()) {
+        if about.steps.contains(&PROPOSE.into()) && about.steps.contains(&EXECUTE.into()) {
             return Ok(Status::Ready);
         }
         Ok(Status::CannotHold(format!(
-            "--hold {process}: The gateway's token is that of {}, which gets no steps {PROPOSE} and {MAKE} there. Give --token-file the \
+            "--hold {process}: The gateway's token is that of {}, which gets no steps {PROPOSE} and {EXECUTE} there. Give --token-file the \
              key of the agent that access.agents names.",
             about.agent
         )))

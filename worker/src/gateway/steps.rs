@@ -1,4 +1,4 @@
-//! Does the steps of held calls, as an agent of their process. Any replica takes any step, so a call goes on without its agent, and without
+//! Does the steps of pending calls, as an agent of their process. Any replica takes any step, so a call goes on without its agent, and without
 //! the replica that has held it. Only a call in a session needs that replica.
 
 use std::collections::HashMap;
@@ -8,8 +8,9 @@ use std::time::Duration;
 use quorate_views::Lenient;
 use quorate_views::actions::Actions;
 use quorate_views::claim::{ClaimAnswer, TakeAnswer};
-use quorate_views::held_call::HeldCallInputs;
-use quorate_views::objection::Reason;
+use quorate_views::pending_call::{
+    APPROVE, CONTENT, DONE, EXECUTE, NOT_EXECUTED, PROPOSE, PendingCallInputs, REFUSED, RESULT, SESSION_RECORDED,
+};
 use quorate_views::run::RunAnswer;
 use quorate_views::work_item::ReadyItem;
 use serde_json::{Value, json};
@@ -17,14 +18,13 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
 use super::claim::Claim;
-use super::held_call::{APPROVE, CONTENT, DONE, MAKE, NOT_MADE, PROPOSE, REFUSED, RESULT, SESSION_RECORDED};
-use super::history::History;
+use super::cluster::{WAIT_S, WAIT_TIMEOUT};
 use super::turn::{CallSequencer, NOTE_CHARS, waiting_note};
-use super::{Gateway, held, session_log, stored_answer};
+use super::{Gateway, session_log, stored_answer, without_claim};
 use crate::answer::Failure;
 use crate::log::{log, shorten};
 use crate::replies;
-use crate::server::{CALL_TIMEOUT, CallError, request_id};
+use crate::server::{CALL_TIMEOUT, CallError, invalid_result, request_id};
 use crate::tools::{Call, CallReply, CallResult, Caller, Holder, Outcome};
 use crate::{verdict, views};
 
@@ -35,8 +35,6 @@ pub const WAITING_STEPS_MAX: usize = STEPS_MAX / 2;
 const SESSION_POLL: Duration = Duration::from_secs(1);
 /// The cluster ends a claim at once while a limit is full. Such a step is not claimed again at each poll.
 const RECLAIM_PAUSE: Duration = Duration::from_secs(8);
-const TAKE_WAIT_S: u64 = 20;
-const TAKE_TIMEOUT: Duration = Duration::from_mins(1);
 const FAILURE_PAUSE: Duration = Duration::from_secs(1);
 /// The limit of the protocol.
 const SUMMARY_CHARS: usize = 2000;
@@ -52,9 +50,9 @@ impl Gateway {
         let take = async {
             while let Ok(slot) = slots.clone().acquire_owned().await {
                 let arguments = json!({
-                    "processes": [process], "steps": [PROPOSE, MAKE], "waitSeconds": TAKE_WAIT_S, "requestId": request_id("take"),
+                    "processes": [process], "steps": [PROPOSE, EXECUTE], "waitSeconds": WAIT_S, "requestId": request_id("take"),
                 });
-                match self.call_cluster(None, "quorate_take", arguments, TAKE_TIMEOUT).await {
+                match self.call_cluster(None, "quorate_take", arguments, WAIT_TIMEOUT).await {
                     Ok(mut answer) if answer[TakeAnswer::CLAIM].is_object() => {
                         let (gateway, taken) = (self.clone(), answer[TakeAnswer::CLAIM].take());
                         self.calls.spawn(async move {
@@ -73,22 +71,22 @@ impl Gateway {
 
     /// Claims the approved calls of this replica's sessions, which other replicas have given back. Returns when the gateway stops.
     pub(super) async fn claim_steps_of_sessions(self: Arc<Self>) {
-        let own = History { gateway: &self, reader: None, inputs: json!({ HeldCallInputs::REPLICA: self.replica }) };
+        let own = json!({ PendingCallInputs::REPLICA: self.replica });
         let mut claimed_at = HashMap::<String, Instant>::new();
         let claim = async {
             loop {
                 sleep(SESSION_POLL).await;
-                if !self.pool.sessions().iter().any(|session| session.has_held_calls()) {
+                if !self.pool.sessions().iter().any(|session| session.has_pending_calls()) {
                     continue;
                 }
                 claimed_at.retain(|_, at| at.elapsed() < RECLAIM_PAUSE);
-                for call in own.in_state("active").await.unwrap_or_default() {
-                    if claimed_at.contains_key(&call.run.id) {
+                for run in self.runs_in_state("active", &own).await.unwrap_or_default() {
+                    if claimed_at.contains_key(&run.id) || self.current_steps.end_of(&run.id).is_some() {
                         continue;
                     }
-                    let step = json!({ "runId": call.run.id, "stepId": MAKE, "requestId": request_id(&call.run.id) });
+                    let step = json!({ "runId": run.id, "stepId": EXECUTE, "requestId": request_id(&run.id) });
                     if let Ok(taken) = self.call_cluster(None, "claim", step, CALL_TIMEOUT).await {
-                        claimed_at.insert(call.run.id, Instant::now());
+                        claimed_at.insert(run.id, Instant::now());
                         let gateway = self.clone();
                         self.calls.spawn(async move { Box::pin(gateway.do_step(&taken)).await });
                     }
@@ -104,10 +102,11 @@ impl Gateway {
             Ok(claim) => claim,
             Err(error) => return log!("{} {}: {error}", answer[ReadyItem::RUN_ID], answer[ReadyItem::STEP_ID]),
         };
-        let inputs = &HeldCallInputs::read_lenient(&taken.data.get().unwrap_or_default().inputs);
+        let _current = self.current_steps.begin(&claim.place.run);
+        let inputs = &PendingCallInputs::read_lenient(&taken.data.get().unwrap_or_default().inputs);
         let step = Step { gateway: self, claim: &claim, caller: claim.caller(), inputs };
         let work = async {
-            let done = if claim.place.step == MAKE {
+            let done = if claim.place.step == EXECUTE {
                 step.make(taken).await
             } else if session_log::is_record(step.inputs) {
                 step.end_session_record().await
@@ -135,13 +134,13 @@ struct Step<'a> {
     gateway: &'a Gateway,
     claim: &'a Claim<'a>,
     caller: Caller<'a>,
-    inputs: &'a HeldCallInputs,
+    inputs: &'a PendingCallInputs,
 }
 
 /// Each function returns the route that it has taken.
 impl Step<'_> {
     async fn propose(&self) -> Result<&str, Failure> {
-        let HeldCallInputs { agent, tool, earlier, .. } = self.inputs;
+        let PendingCallInputs { agent, tool, earlier, .. } = self.inputs;
         if let Some(reason) = self.refusal(agent, tool).await? {
             return self.submit(REFUSED, &reason, json!({})).await;
         }
@@ -154,23 +153,24 @@ impl Step<'_> {
             }
             None => facts,
         };
-        let mut answer = self.claim.read("quorate_actions").await.map_err(Failure::Lost)?;
-        let reasons = answer[Actions::REASONS].take();
-        let needed: Vec<Reason> = reasons.as_array().into_iter().flatten().map(views::lenient).collect();
-        let mut approvals = self.caller.rules.approvals(tool);
+        let actions = self.actions().await?;
+        self.submit(self.route(&actions), summary.trim_end(), json!({})).await
+    }
+
+    async fn actions(&self) -> Result<Actions, Failure> {
+        let answer = self.claim.read("quorate_actions").await.map_err(Failure::Lost)?;
+        views::strict(&answer).map_err(|error| Failure::Lost(invalid_result("quorate_actions", &error)))
+    }
+
+    /// The route that asks the fewest people, among those that the gates allow. A second call always needs an approval.
+    fn route(&self, Actions { reasons, routes, .. }: &Actions) -> &str {
+        let mut approvals = self.caller.rules.approvals(&self.inputs.tool);
         approvals.sort_by_key(|id| {
-            (needed.iter().position(|own| own.approval == *id).unwrap_or(usize::MAX), *id != APPROVE)
+            (reasons.iter().position(|reason| reason.approval == *id).unwrap_or(usize::MAX), *id != APPROVE)
         });
-        let last = approvals.pop().unwrap_or(APPROVE);
-        let without_person = (!is_again && reasons == json!([])).then_some(MAKE);
-        for route in without_person.into_iter().chain(approvals) {
-            match self.submit(route, summary.trim_end(), json!({})).await {
-                // The route misses an approval that a gate or another tier needs.
-                Err(Failure::Escalate(_)) => (),
-                submitted => return submitted,
-            }
-        }
-        self.submit(last, summary.trim_end(), json!({})).await
+        let without_person = (!self.inputs.again && reasons.is_empty()).then_some(EXECUTE);
+        let mut wanted = without_person.into_iter().chain(approvals);
+        wanted.find(|route| routes.iter().any(|allowed| allowed == route)).unwrap_or(APPROVE)
     }
 
     /// Proposes the call, or returns why not.
@@ -184,7 +184,7 @@ impl Step<'_> {
         let arguments = views::to_value(self.inputs.arguments.clone());
         // The approver relies on who asks, and on being told of an earlier call.
         if run.await.map_err(Failure::Lost)?.run.started_by != agent
-            || held::digest(agent, path, &arguments).as_ref() != Some(&self.inputs.digest)
+            || without_claim::digest(agent, path, &arguments).as_ref() != Some(&self.inputs.digest)
         {
             return Ok(Some("Only a gateway starts runs of this process, for the call of an agent.".to_owned()));
         }
@@ -212,11 +212,9 @@ impl Step<'_> {
 
     async fn end_session_record(&self) -> Result<&'static str, Failure> {
         let summary = "The agent uses this session of the tool server from now on.";
-        match self.submit(SESSION_RECORDED, summary, json!({})).await {
-            // The process of 0.4.0 has no such route.
-            Err(Failure::Escalate(_)) => self.submit(REFUSED, summary, json!({})).await,
-            submitted => submitted,
-        }
+        // The process of 0.4.0 has no such route.
+        let has_route = self.actions().await?.routes.iter().any(|route| route == SESSION_RECORDED);
+        self.submit(if has_route { SESSION_RECORDED } else { REFUSED }, summary, json!({})).await
     }
 
     async fn make(&self, taken: &ClaimAnswer) -> Result<&'static str, Failure> {
@@ -226,7 +224,7 @@ impl Step<'_> {
         }
         let actions = self.caller.list_actions().await?;
         let Some(done) = actions.iter().map(|listed| &listed.view).find(|action| action.state == "done") else {
-            return self.submit(NOT_MADE, "A person has skipped it.", json!({})).await;
+            return self.submit(NOT_EXECUTED, "A person has skipped it.", json!({})).await;
         };
         let (summary, result) = ("The call was made.", done.result.as_str().unwrap_or_default());
         let with_result = |bytes_max| json!({ RESULT: stored_answer::shortened(result, done.result_cut, bytes_max) });
@@ -251,9 +249,9 @@ impl Step<'_> {
 
     async fn submit<'r>(&self, next: &'r str, summary: &str, output: Value) -> Result<&'r str, Failure> {
         let reason = match next {
-            MAKE => "The rules allow it without a person.",
+            EXECUTE => "The rules allow it without a person.",
             REFUSED => "The rules forbid it.",
-            NOT_MADE => "The call was skipped.",
+            NOT_EXECUTED => "The call was skipped.",
             SESSION_RECORDED => "The run has no call.",
             DONE => "The call has happened.",
             _ if self.inputs.again => "A second call always needs the approval.",

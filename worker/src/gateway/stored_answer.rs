@@ -1,4 +1,4 @@
-//! How the run of a deferred call keeps its tool's answer, so that any replica can pass it on.
+//! How the run of a pending call keeps its tool's answer, so that any replica can pass it on.
 //!
 //! An answer that is one text is stored as that text. Any other is stored as its JSON: a result in the output `content` of the step `make`,
 //! and an error as the recorded result of its call, since that step then has no output.

@@ -1,27 +1,27 @@
-//! Shows a held call as a task of MCP's extension `io.modelcontextprotocol/tasks`. Its id is that of the run, so any replica answers.
+//! Shows a pending call as a task of MCP's extension `io.modelcontextprotocol/tasks`. Its id is that of the run, so any replica answers.
 
+use quorate_views::pending_call::{PendingCall, RunProgress};
 use rmcp::model::{
     CreateTaskResult, DetailedTask, ErrorData, GetTaskResult, TASKS_EXTENSION_ID, Task, TaskPayload, TaskStatus,
 };
 use serde_json::{Value, json};
 
-use super::Gateway;
 use super::cluster::Agent;
-use super::held_call::{HeldCall, Repeat, State};
+use super::{Gateway, answer};
 use crate::replies;
 use crate::server::CallError;
 
 const POLL_INTERVAL_MS: u64 = 2000;
 
-fn task_of(call: &HeldCall, runs_url: &str) -> Task {
-    let mut task = Task::new(call.id(), TaskStatus::Working, call.order().started_at, call.updated_at());
-    task.status_message = call.waiting_reason().map(|why| format!("Not done yet: {why}. See {runs_url}{}", call.id()));
+fn task_of(call: &PendingCall) -> Task {
+    let mut task = Task::new(&call.id, TaskStatus::Working, &call.started_at, &call.updated_at);
+    task.status_message = answer::waiting_reason(call).map(|why| format!("Not done yet: {why}. See {}", call.url));
     task.with_poll_interval_ms(POLL_INTERVAL_MS)
 }
 
-/// Returns the MCP task for a held call that is open.
-pub fn created(call: &HeldCall, runs_url: &str) -> CreateTaskResult {
-    CreateTaskResult::new(task_of(call, runs_url))
+/// Returns the MCP task for a pending call that is open.
+pub fn created(call: &PendingCall) -> CreateTaskResult {
+    CreateTaskResult::new(task_of(call))
 }
 
 pub fn rpc_error(error: &CallError) -> ErrorData {
@@ -42,15 +42,15 @@ impl Gateway {
     }
 
     pub(super) async fn task(&self, agent: &Agent, id: &str) -> Result<GetTaskResult, CallError> {
-        let (call, runs_url) = self.find_call(agent, id).await?;
-        let payload = if call.state().is_open() {
+        let call = self.find_call(agent, id).await?;
+        let payload = if call.state.is_open() {
             TaskPayload::Working
-        } else if call.state() == State::Withdrawn {
+        } else if call.state == RunProgress::Withdrawn {
             TaskPayload::Cancelled
         } else {
-            let answer = json!(self.answer_of(&call, &runs_url, Repeat::No));
+            let answer = json!(self.answer_of(&call, None));
             TaskPayload::Completed { result: serde_json::from_value(answer).unwrap_or_default() }
         };
-        Ok(GetTaskResult::new(DetailedTask::new(task_of(&call, &runs_url), payload)))
+        Ok(GetTaskResult::new(DetailedTask::new(task_of(&call), payload)))
     }
 }

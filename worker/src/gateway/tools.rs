@@ -17,9 +17,9 @@ use serde_json::{Map, Value, json};
 use tokio::time::timeout;
 
 use super::cluster::Agent;
-use super::held::CallOptions;
 use super::in_claim::STILL_MAKING;
 use super::portable::make_portable;
+use super::without_claim::CallOptions;
 use super::{ANSWER_TIMEOUT, Gateway, progress, tasks};
 use crate::replies;
 use crate::server::SHORT_TIMEOUT;

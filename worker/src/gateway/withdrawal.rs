@@ -1,18 +1,17 @@
-//! Ends a held call that has not begun: for its agent, or because it has expired or lost its session.
+//! Ends a pending call that has not begun: for its agent, or because it has expired or lost its session.
 //!
 //! Each of these cancels the run. The shard refuses that once the call has begun, so a call is either made or withdrawn.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_views::pending_call::RunProgress;
 use rmcp::model::{CallToolResult, ContentBlock};
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::Gateway;
 use super::cluster::Agent;
-use super::held_call::{Repeat, State};
-use super::history::{History, OPEN_STATES};
+use super::{Gateway, answer};
 use crate::log::log;
 use crate::replies;
 use crate::server::{CallError, SHORT_TIMEOUT, request_id};
@@ -54,9 +53,9 @@ impl Gateway {
 
     async fn answer_withdrawal(&self, agent: &Agent, id: &str) -> Result<CallToolResult, CallError> {
         let refusal = self.withdraw(agent, id).await?;
-        let (call, runs_url) = self.find_call(agent, id).await?;
-        let mut answer = call.answer(&runs_url, Repeat::No);
-        let refusal = refusal.filter(|_| call.state() != State::Withdrawn);
+        let call = self.find_call(agent, id).await?;
+        let mut answer = answer::of_call(&call, None);
+        let refusal = refusal.filter(|_| call.state != RunProgress::Withdrawn);
         answer.is_error = Some(refusal.is_some());
         if let Some(reason) = refusal {
             answer.content.insert(0, ContentBlock::text(format!("[The call was not withdrawn: {reason}.]")));
@@ -75,7 +74,7 @@ impl Gateway {
     pub(super) async fn expire_calls(self: Arc<Self>) {
         let expire = async {
             loop {
-                for state in OPEN_STATES {
+                for state in ["active", "waiting"] {
                     // The status says why the cluster does not answer.
                     drop(self.expire_calls_in(state).await);
                 }
@@ -86,21 +85,14 @@ impl Gateway {
     }
 
     async fn expire_calls_in(&self, state: &str) -> Result<(), CallError> {
-        let history = History { gateway: self, reader: None, inputs: json!({}) };
-        let mut cursor = None;
-        loop {
-            let page = history.page_in_state(state, cursor).await?;
-            for call in page.items.iter().filter(|call| self.has_expired(call.order().started_at)) {
-                match self.cancel_run(None, &call.run.id, EXPIRED).await {
-                    Ok(()) => log!("{}: {EXPIRED}", call.run.id),
-                    Err(CallError::Refused(_)) => (),
-                    Err(error) => return Err(error),
-                }
+        let runs = self.runs_in_state(state, &json!({})).await?;
+        for run in runs.iter().filter(|run| self.has_expired(&run.started_at)) {
+            match self.cancel_run(None, &run.id, EXPIRED).await {
+                Ok(()) => log!("{}: {EXPIRED}", run.id),
+                Err(CallError::Refused(_)) => (),
+                Err(error) => return Err(error),
             }
-            if page.items.is_empty() || page.next_cursor.is_none() {
-                return Ok(());
-            }
-            cursor = page.next_cursor;
         }
+        Ok(())
     }
 }

@@ -138,7 +138,7 @@ async fn the_agent_learns_the_error_of_its_tool_and_that_an_owner_has_skipped_th
 }
 
 #[tokio::test]
-async fn only_the_gateway_starts_and_does_the_runs_of_held_calls() {
+async fn only_the_gateway_starts_and_does_the_runs_of_pending_calls() {
     let mut site = Site::new().await;
     site.hold_with("{ approval_if: { /amount: { above: 100 } } }");
     let agent = site.start(HOLD).await;

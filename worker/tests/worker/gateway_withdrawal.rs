@@ -116,7 +116,7 @@ async fn a_call_expires_whether_or_not_it_is_approved() {
 }
 
 #[tokio::test]
-async fn a_client_that_declares_tasks_gets_a_held_call_as_one() {
+async fn a_client_that_declares_tasks_gets_a_pending_call_as_one() {
     let mut site = Site::new().await;
     site.hold_with("{}");
     let agent = site.start(HOLD).await;

@@ -12,8 +12,8 @@ use quorate_proto::views::{
     Answered, AuditAct, AuditEntry, CallEvent, Change, Completed, Escalated, Event, EventKind, SentEvent, Started,
 };
 use quorate_statemachine::shard::call_index::erasure::anonymize;
-use quorate_statemachine::shard::tools::masking::held_call;
-use quorate_views::held_call::HeldCallInputs;
+use quorate_statemachine::shard::tools::masking::pending_call;
+use quorate_views::pending_call::PendingCallInputs;
 use quorate_views::record::Record;
 use quorate_views::tool_rule::ToolRuleView;
 use quorate_views::{Fields, Lenient, Raw, View};
@@ -92,9 +92,9 @@ fn remove_held_arguments(change: &mut Object) {
     if let Some(Value::Array(events)) = change.get_mut(Change::EVENTS)
         && let Some(Value::Object(started)) = events.first_mut()
         && let Some(Value::Object(inputs)) = started.get_mut(Started::INPUTS)
-        && held_call(inputs).is_some()
+        && pending_call(inputs).is_some()
     {
-        inputs.remove(HeldCallInputs::ARGUMENTS);
+        inputs.remove(PendingCallInputs::ARGUMENTS);
     }
 }
 

@@ -5,7 +5,7 @@ use quorate_model::story::{Act, Entry, Fact, LineKind, Story, Wording};
 use quorate_model::view::allowed::Allowed;
 use quorate_model::view::instruction::in_utc;
 use quorate_model::view::shown::{self, FormatWithTitles, Table};
-use quorate_model::view::{Evidence, Journal, RunContext, RunView, held_call};
+use quorate_model::view::{Evidence, Journal, RunContext, RunView, pending_call};
 use quorate_views::View;
 
 use crate::client::mcp::Mcp;
@@ -45,7 +45,7 @@ impl StoryText<'_> {
     pub(crate) fn briefing(&self, step: &str, allowed: Option<&Allowed>) -> String {
         let mut story = self.story();
         story.shorten();
-        let is_held = self.context.is_held_call && allowed.is_some();
+        let is_held = self.context.is_pending_call && allowed.is_some();
         let attempts = allowed.map_or(0, |allowed| allowed.attempts.len());
         let told: Vec<_> = story.refused_calls().take(attempts).map(str::to_owned).collect();
         // These are the gateway's fixed sentences.
@@ -64,7 +64,7 @@ impl StoryText<'_> {
             self.entries("Questions and comments", &parts.comments),
             self.entries("Latest results", &parts.results),
             self.entries("Earlier decisions", &parts.decisions),
-            if is_held { self.held_call() } else { self.inputs() },
+            if is_held { self.pending_call() } else { self.inputs() },
             self.entries("Other events", &parts.others),
         ];
         sections.concat() + &self.omission(&story, "For more, use runs show.")
@@ -90,9 +90,9 @@ impl StoryText<'_> {
         section("Inputs", &self.fields("inputs", &self.view.data.inputs))
     }
 
-    fn held_call(&self) -> String {
+    fn pending_call(&self) -> String {
         let lines =
-            held_call::facts(&self.view.data.inputs).into_iter().map(|(label, text)| format!("  {label}: {text}"));
+            pending_call::facts(&self.view.data.inputs).into_iter().map(|(label, text)| format!("  {label}: {text}"));
         section("The request", &lines.collect::<Vec<_>>().join("\n"))
     }
 

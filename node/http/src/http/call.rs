@@ -13,7 +13,7 @@ use futures_util::future::OptionFuture;
 use quorate_env::backoff::Backoff;
 use quorate_proto::Caller;
 use quorate_service::api::envelope::{Envelope, refused, retry};
-use quorate_service::api::{Tool, ToolId, is_empty_take};
+use quorate_service::api::{Tool, is_empty_answer};
 use rmcp::model::{ErrorData, JsonRpcError};
 use tokio_util::task::TaskTracker;
 use tracing::Instrument as _;
@@ -43,9 +43,9 @@ pub struct Calls {
     pub bodies: Arc<BodyReader>,
 }
 
-/// The least time between the tries of a waiting take. It doubles.
-const TAKE_PAUSE: Duration = Duration::from_millis(1);
-const TAKE_PAUSE_MAX: Duration = Duration::from_millis(250);
+/// The least time between the tries of a waiting call. It doubles.
+const WAIT_PAUSE: Duration = Duration::from_millis(1);
+const WAIT_PAUSE_MAX: Duration = Duration::from_millis(250);
 
 pub const UNREAD_RESPONSES: &str = "your client has not read its earlier large responses yet";
 
@@ -79,7 +79,7 @@ impl Calls {
         response
     }
 
-    /// Calls a tool. A take without a step waits here, and not in its task: it holds no permit of a running call, and ends when its client
+    /// Calls a tool. A call with an empty answer waits here, and not in its task: it holds no permit of a running call, and ends when its client
     /// disconnects or the server stops. Adds that time to `waited`.
     pub async fn call(
         &self,
@@ -93,20 +93,20 @@ impl Calls {
             let work = move |arguments| async move { tools.call(&own_caller, tool.name, arguments).await };
             self.run(tool, caller, arguments, permit, work)
         };
-        if !std::ptr::eq(tool, ToolId::Take.tool()) || arguments.len() > SMALL_BYTES {
+        if !tool.can_wait() || arguments.len() > SMALL_BYTES {
             return once(arguments, permit).await;
         }
-        let (start, mut pause) = (tokio::time::Instant::now(), Backoff::new(TAKE_PAUSE, TAKE_PAUSE_MAX));
+        let (start, mut pause) = (tokio::time::Instant::now(), Backoff::new(WAIT_PAUSE, WAIT_PAUSE_MAX));
         let stopping = extensions.get::<Stopping>().cloned().unwrap_or_default().0;
         loop {
             let answer = once(arguments.clone(), None).await?;
-            if !is_empty_take(&answer) {
+            if !is_empty_answer(&answer) {
                 return Some(answer);
             }
             let (began, key) = (Instant::now(), extensions.get::<UsedKey>());
             let wait = async {
-                let is_ready = self.tools.wait_for_step(caller, &arguments, start).await;
-                if is_ready && began.elapsed() < TAKE_PAUSE_MAX {
+                let is_ready = self.tools.wait_for_answer(caller, tool, &arguments, start).await;
+                if is_ready && began.elapsed() < WAIT_PAUSE_MAX {
                     tokio::time::sleep(pause.next_delay().saturating_sub(began.elapsed())).await;
                 }
                 is_ready && OptionFuture::from(key.map(UsedKey::is_accepted)).await.unwrap_or(true)

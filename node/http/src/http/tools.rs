@@ -33,8 +33,8 @@ pub trait Tools: Send + Sync + 'static {
         false
     }
 
-    /// Waits after an empty take that arrived at `start`. Returns whether a step seems ready before the wait is over.
-    async fn wait_for_step(&self, _: &Caller, _arguments: &[u8], _start: Instant) -> bool {
+    /// Waits after the empty answer of a call that arrived at `start`. Returns whether there seems to be another before the wait is over.
+    async fn wait_for_answer(&self, _: &Caller, _: &Tool, _arguments: &[u8], _start: Instant) -> bool {
         false
     }
 
@@ -68,8 +68,8 @@ impl Tools for Api {
         Api::subscribe(self, caller, uris).await
     }
 
-    async fn wait_for_step(&self, caller: &Caller, arguments: &[u8], start: Instant) -> bool {
-        Api::wait_for_step(self, caller, arguments, start).await
+    async fn wait_for_answer(&self, caller: &Caller, tool: &Tool, arguments: &[u8], start: Instant) -> bool {
+        Api::wait_for_answer(self, caller, tool, arguments, start).await
     }
 
     async fn file(self: Arc<Self>, id: &str, query: &str) -> Result<FileBody, FileError> {

@@ -42,7 +42,7 @@ use quorate_views::encoding::decode;
 
 pub use self::actions::limit_sentences::usage as limit_usage;
 use crate::input::is_invisible;
-pub use actions::holds_calls;
+pub use actions::is_for_pending_calls;
 pub use actions::thresholds::{Threshold, set_threshold, thresholds};
 pub use condition::typed_value;
 pub use draft::read_for_draft;

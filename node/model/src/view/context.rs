@@ -47,9 +47,9 @@ pub struct RunContext {
     pub held_events: Vec<HeldEvent>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub more_held_events: bool,
-    /// Whether the run is [a call that a gateway holds](super::held_call).
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_held_call: bool,
+    /// Whether the run is a [pending call](super::pending_call).
+    #[serde(rename = "isHeldCall", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_pending_call: bool,
     #[serde(default, skip_serializing_if = "Titles::is_empty")]
     pub titles: Titles,
     /// What the reader can answer, by the id of each open work item.

@@ -14,6 +14,7 @@ pub(crate) mod files;
 pub(crate) mod lists;
 mod owners;
 mod pauses;
+mod pending;
 pub(crate) mod people;
 pub(crate) mod runs;
 mod settings;
@@ -60,12 +61,12 @@ pub use runs::counting;
 pub use runs::search::FoundRuns;
 pub use settings::{CheckSettings, Settings};
 pub use signing::session::Session;
-pub use tool::is_empty_take;
 pub use tools::{
     ACTIONS_PROFILE, CLAIMS_PROFILE, COPY_PROFILE, EVALUATOR_TIMEOUT_MAX_S, TAKE_PROFILE, TOOLS_PROFILE, Tool, ToolId,
     extension_tools, tools,
 };
 pub use updates::subscriptions::Subscription;
+pub use updates::wait::is_empty_answer;
 pub use updates::{resources, subscriptions};
 pub use usage_limits::{AllUsageLimits, UsageLimits};
 

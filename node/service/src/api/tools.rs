@@ -21,6 +21,8 @@ pub const OUTCOMES_PROFILE: &str = "quorate-outcomes-1";
 pub const ACTIONS_PROFILE: &str = "quorate-actions-1";
 /// The extension with which a gateway calls for an agent, and learns the rules of its calls (GATEWAY).
 pub const GATEWAY_PROFILE: &str = "quorate-gateway-1";
+/// The extension with which a gateway learns which pending call a request repeats, what became of it, and when it is its turn.
+pub const PENDING_PROFILE: &str = "quorate-pending-1";
 /// A profile without tools. A server with it is a copy, and a client with it may work there.
 pub const COPY_PROFILE: &str = "quorate-copy-1";
 /// The extension with which an agent finds and claims a step in one call (WORK-TAKE).
@@ -73,6 +75,9 @@ pub enum ToolId {
     Actions,
     Claimed,
     CheckCall,
+    FindCall,
+    PendingCall,
+    Turn,
 }
 
 impl ToolId {
@@ -114,6 +119,9 @@ impl ToolId {
             | Self::Actions
             | Self::Claimed
             | Self::CheckCall
+            | Self::FindCall
+            | Self::PendingCall
+            | Self::Turn
             | Self::Take => 0,
         };
         Duration::from_secs(10 + more)
@@ -129,6 +137,11 @@ impl Tool {
         writes: bool,
     ) -> Self {
         Self { name, description, input_schema, writes, time_limit: id.time_limit(), id, schema: OnceLock::new() }
+    }
+
+    /// Whether the tool has the argument `waitSeconds`.
+    pub fn can_wait(&self) -> bool {
+        matches!(self.id, ToolId::Take | ToolId::PendingCall)
     }
 
     pub(crate) fn schema(&self) -> &Schema {
@@ -165,7 +178,7 @@ macro_rules! extension {
     };
 }
 
-static TOOLS: [Tool; 29] = [
+static TOOLS: [Tool; 32] = [
     tool!(Describe, "describe", false, "Returns the protocol version, profiles and limits of this server."),
     tool!(
         ListProcesses,
@@ -240,6 +253,9 @@ static TOOLS: [Tool; 29] = [
     extension!(Actions, "quorate_actions", false),
     extension!(Claimed, "quorate_claimed", false),
     extension!(CheckCall, "quorate_check_call", false),
+    extension!(FindCall, "quorate_find_call", false),
+    extension!(PendingCall, "quorate_pending_call", false),
+    extension!(Turn, "quorate_turn", false),
 ];
 
 /// The tools of the protocol, in the order of `describe`.

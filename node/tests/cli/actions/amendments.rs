@@ -55,7 +55,7 @@ async fn an_approver_corrects_one_action_and_leaves_out_another() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_held_call_has_each_value_once_and_the_reason_as_a_claim() {
+async fn a_pending_call_has_each_value_once_and_the_reason_as_a_claim() {
     let mut payout = Payout::start().await;
     let declared = "tool: string, digest: string, arguments: object, agent_reason: string";
     let steps =

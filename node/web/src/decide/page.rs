@@ -3,7 +3,7 @@
 use agentprocess::time::Timestamp;
 use askama::Template;
 use quorate_model::admin::RunCalls;
-use quorate_model::bindings::holds_calls;
+use quorate_model::bindings::is_for_pending_calls;
 use quorate_model::story::{Story, Wording};
 use quorate_model::view::StepDecision;
 use quorate_model::view::own_part;
@@ -15,8 +15,8 @@ use super::ballot::{DecisionOption, DecisionOptions, deciders, routes};
 use super::briefing::Briefing;
 use super::calls::Call;
 use super::changes::{StepChanges, seen, since};
-use super::held;
 use super::issues::issue_lines;
+use super::pending_call;
 use super::proposal::Proposal;
 use super::quotes::{self, Quote};
 use super::upload::Limit;
@@ -169,7 +169,7 @@ impl Page {
         story.shorten();
         let guide = Guide::for_decision(visitor, &run.view, &story);
         let said = proposal.as_ref().map_or_default(|_| quotes::take(&mut story, &approval, visitor));
-        held::omit_fixed_sentences(&mut story, run);
+        pending_call::omit_fixed_sentences(&mut story, run);
         let mut cited = cited_files(&story);
         let uploaded: Vec<_> = posted.all("uploaded").iter().filter_map(|file| file.parse().ok()).collect();
         let hidden = web.api.hidden_files(&visitor.caller, &uploaded).await?;
@@ -249,16 +249,16 @@ impl Page {
         Ok(page)
     }
 
-    /// Drops what would only repeat the calls, or approve unseen ones. Adds what a held call has instead of inputs.
+    /// Drops what would only repeat the calls, or approve unseen ones. Adds what a pending call has instead of inputs.
     async fn fit_to_calls(&mut self, web: &Web, visitor: &Visitor, (run, item): (&Run, &Item)) {
         if let Some(ballot) = self.ballot.as_mut().filter(|_| self.approval.is_incomplete) {
             ballot.remove_approval();
         }
-        if holds_calls(&run.version.process) && (self.approval.allows.is_some() || self.actions.is_some()) {
+        if is_for_pending_calls(&run.version.process) && (self.approval.allows.is_some() || self.actions.is_some()) {
             self.inputs.clear();
             self.quotes.retain(|quote| !quote.is_by_agent);
-            self.quotes.push(held::claim(run));
-            self.briefing.warnings.extend(held::warnings(run, item));
+            self.quotes.push(pending_call::claim(run));
+            self.briefing.warnings.extend(pending_call::warnings(run, item));
         }
         let Some(proposal) = &mut self.proposal else { return };
         self.frame.title = proposal.headline.headline.to_string();
@@ -274,7 +274,7 @@ impl Page {
         // Without other results, only the claim and the calls can have changed.
         self.briefing.changed.take_if(|_| self.briefing.results.is_empty());
         if proposal.is_held {
-            proposal.next_call = held::next_call(web, visitor, (run, item)).await;
+            proposal.next_call = pending_call::next_call(web, visitor, (run, item)).await;
         }
         for (control, _) in self.issues.iter_mut().filter(|(control, _)| proposal.is_rejecting && control == "note") {
             "why".clone_into(control);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use agentprocess::StepKind;
 use agentprocess::time::Span;
-use quorate_model::bindings::holds_calls;
+use quorate_model::bindings::is_for_pending_calls;
 use quorate_model::sentence::{Consequence, after, exactly, list};
 use quorate_model::view::Actions;
 use quorate_proto::question::Answer;
@@ -56,7 +56,7 @@ impl Proposal {
         let spans = open_actions(actions).filter_map(|action| Span::parse(action.valid_for.as_deref()?));
         Some(Self {
             headline: calls.headline(),
-            is_held: holds_calls(process),
+            is_held: is_for_pending_calls(process),
             next_call: None,
             valid_for: spans.min_by_key(|span| span.0).map(exactly),
             after_approval: after_approval(run, item, actions),
@@ -113,7 +113,7 @@ fn after_approval(run: &Run, item: &Item, actions: &Actions) -> Consequence {
     let text = match next.map(|next| &next.kind) {
         Some(StepKind::Approve { .. }) => "Nothing runs yet. Next to approve:",
         _ if actions.test => "Next:",
-        _ if is_made_next && holds_calls(process) => {
+        _ if is_made_next && is_for_pending_calls(process) => {
             return Consequence { text: "Runs next. The agent gets the result.".to_owned(), name: String::new() };
         }
         _ if is_made_next => "Runs as shown. Next:",

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use agentprocess::{Step, StepKind};
-use quorate_model::bindings::holds_calls;
+use quorate_model::bindings::is_for_pending_calls;
 use quorate_proto::InboxItem;
 use quorate_service::api::Names;
 
@@ -177,7 +177,10 @@ impl Context<'_> {
             name: name(item, &titles),
             allows: self.cases.summary(item).filter(|_| headline.is_none()),
             headline,
-            is_held: self.versions.get((&item.process, item.version)).is_some_and(|row| holds_calls(&row.process)),
+            is_held: self
+                .versions
+                .get((&item.process, item.version))
+                .is_some_and(|row| is_for_pending_calls(&row.process)),
             step: format!("{}{again} · {}", titles.step(&item.step), titles.process(&item.process)),
             reason: asked.or(item.escalation.as_ref().map(|escalation| {
                 let why = if escalation.by_check { "A check was unsure" } else { "An agent cannot go on" };

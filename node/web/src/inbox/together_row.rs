@@ -1,7 +1,7 @@
 //! One item in the table for several approvals. The table shows it whole, or leaves it out with the reason.
 
 use agentprocess::json::Object;
-use quorate_model::bindings::holds_calls;
+use quorate_model::bindings::is_for_pending_calls;
 use quorate_model::story::{Story, Wording};
 use quorate_model::view::allowed::{Allowed, Sums};
 use quorate_model::view::instruction::Values;
@@ -9,7 +9,7 @@ use quorate_model::view::{Actions, Change, shown};
 use quorate_proto::WorkItemId;
 use quorate_proto::question::Answer;
 use quorate_service::api::Names;
-use quorate_views::held_call::HeldCallInputs;
+use quorate_views::pending_call::PendingCallInputs;
 
 use super::together::Target;
 use crate::Web;
@@ -30,7 +30,8 @@ const CELL_MAX: usize = 2000;
 const CALL_ROWS_MAX: usize = 40;
 pub(super) const CALL_BYTES_MAX: u64 = 64 << 10;
 /// The inputs that the table shows of a call that a gateway holds.
-const HELD_INPUTS: [&str; 3] = [HeldCallInputs::EARLIER, HeldCallInputs::AGENT_REASON, HeldCallInputs::REQUESTER];
+const PENDING_CALL_INPUTS: [&str; 3] =
+    [PendingCallInputs::EARLIER, PendingCallInputs::AGENT_REASON, PendingCallInputs::REQUESTER];
 
 pub(super) struct Row {
     pub(super) id: WorkItemId,
@@ -126,8 +127,9 @@ fn data(run: &Run, clock: &Clock) -> (Vec<(String, String)>, Sums) {
     });
     // The other inputs of a held call repeat its arguments, with their secrets.
     let mut inputs = Object::new();
-    let is_held = holds_calls(&run.version.process);
-    for (name, value) in run.view.data.inputs.iter().filter(|(name, _)| !is_held || HELD_INPUTS.contains(name)) {
+    let is_held = is_for_pending_calls(&run.version.process);
+    for (name, value) in run.view.data.inputs.iter().filter(|(name, _)| !is_held || PENDING_CALL_INPUTS.contains(name))
+    {
         inputs.set(name, value.clone());
     }
     for (step, declared, values) in [(None, &run.version.process.inputs, &inputs)].into_iter().chain(outputs) {

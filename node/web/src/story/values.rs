@@ -83,7 +83,7 @@ impl Reader<'_> {
         let nothing = Fields::default();
         let declared = self.process.map_or(&nothing, |process| &process.inputs);
         let mut inputs = shown::as_declared(declared, &self.view.data.inputs);
-        if self.process.is_some_and(quorate_model::bindings::holds_calls) {
+        if self.process.is_some_and(quorate_model::bindings::is_for_pending_calls) {
             for name in CALL_INPUTS {
                 inputs.remove(name);
             }

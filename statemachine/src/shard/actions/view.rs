@@ -9,6 +9,7 @@ use quorate_proto::actions::{ActionRule, ActionsOf};
 use quorate_proto::limits::period_text;
 use quorate_proto::money::AmountRule;
 use quorate_proto::question::Question;
+use quorate_proto::shard::Token;
 use quorate_proto::tools::{ToolCall, ToolRule, ToolRules};
 use quorate_views::actions::{
     self as views, Action as ActionView, Actions, Definition, OmittedActions, PassedOver, Show,
@@ -35,6 +36,7 @@ use crate::shard::rules;
 use crate::shard::run::data::value_bytes;
 use crate::shard::run::event::Shown;
 use crate::shard::run::facts::Facts;
+use crate::shard::run::gates;
 use crate::shard::run::head::StepState;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
@@ -42,7 +44,7 @@ use crate::shard::storage::read;
 use crate::shard::tools::masking::Secrets;
 use crate::store::{Fatal, Read};
 
-/// Maximum size of each action's result. A run with only one action shows all that it has recorded, as for a deferred call.
+/// Maximum size of each action's result. A run with only one action shows all that it has recorded, as for a pending call.
 pub const RESULT_BYTES_MAX: usize = 1024;
 
 /// Answers [`Query::Actions`](quorate_proto::Query::Actions).
@@ -77,6 +79,15 @@ pub fn of_runs(
         found.push((*of, fields));
     }
     Ok(found)
+}
+
+/// The routes that the gates allow the holder of a claim, given its present proposals.
+pub fn routes(store: &dyn Read, definitions: &Definitions, org: &str, token: &Token) -> Result<Vec<String>, Fatal> {
+    let Some(head) = read::head(store, org, token.run)? else { return Ok(Vec::new()) };
+    let (definition, journal) = (definitions.of(store, &head)?, Journal::new(store, token.run));
+    let facts = Facts::stored(&definition.process, &head, &journal);
+    let allowed = gates::allowed_routes(facts, &rules::gates(store, org, &head.process)?, token.step as StepIndex)?;
+    Ok(allowed.into_iter().map(|route| definition.process.target_name(route).to_owned()).collect())
 }
 
 struct View<'a> {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use agentprocess::json::Value;
 use quorate_proto::codec;
 use quorate_proto::tools::{ToolCall, ToolRules};
-use quorate_views::held_call::HeldCallInputs;
+use quorate_views::pending_call::PendingCallInputs;
 
 use crate::replay;
 use crate::shard::actions::secrets;
@@ -18,7 +18,7 @@ use crate::shard::run::event::{Event, ToolEvent};
 use crate::shard::run::facts::Facts;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::read;
-use crate::shard::tools::masking::{SecretsRow, held_call};
+use crate::shard::tools::masking::{SecretsRow, pending_call};
 use crate::store::Fatal;
 
 /// Follows each change of a run. Returns the search terms of its calls.
@@ -33,7 +33,8 @@ fn add_rows(change: &Change, writes: &mut WriteBatch) -> Result<BTreeSet<String>
     let Change { store, head, journal, .. } = change;
     let mut terms = BTreeSet::new();
     let Some((revision, row)) = &journal.pending else { return Ok(terms) };
-    let held = if let Some(Event::Started(started)) = row.events.first() { held_call(&started.inputs) } else { None };
+    let held =
+        if let Some(Event::Started(started)) = row.events.first() { pending_call(&started.inputs) } else { None };
     let calls: Vec<_> = row.events.iter().filter_map(call_in).collect();
     if (calls.is_empty() && held.is_none()) || !replay::CALL_TERMS.applies(*store)? {
         return Ok(terms);
@@ -51,7 +52,7 @@ fn add_rows(change: &Change, writes: &mut WriteBatch) -> Result<BTreeSet<String>
         if !matches!(event, ToolEvent::Read { .. }) && rules.writes(&call.tool) != Some(false) {
             secrets::replace(&mut arguments, &pointers.into_iter().collect(), &Value::Null);
             terms.extend(arguments.as_object().into_iter().flat_map(call_terms::of_arguments));
-            settle_held_call(change, &rules, &call.tool, writes)?;
+            settle_pending_call(change, &rules, &call.tool, writes)?;
         }
     }
     if !found.pointers.is_empty() {
@@ -85,13 +86,13 @@ fn secret_pointers(change: &Change, rules: &ToolRules, tool: &str, arguments: &V
 }
 
 /// Replaces the provisional secrets of a held call by its real ones.
-fn settle_held_call(change: &Change, rules: &ToolRules, tool: &str, writes: &mut WriteBatch) -> Result<(), Fatal> {
+fn settle_pending_call(change: &Change, rules: &ToolRules, tool: &str, writes: &mut WriteBatch) -> Result<(), Fatal> {
     let key = Key::CallSecrets { run: change.head.run, revision: 1 };
     let stored = read::row::<SecretsRow>(change.store, &key)?;
     if !stored.is_some_and(|row| row.is_provisional && row.pointers.contains_key(tool)) {
         return Ok(());
     }
-    let arguments = data::inputs(&change.journal)?.remove(HeldCallInputs::ARGUMENTS).unwrap_or(Value::Null);
+    let arguments = data::inputs(&change.journal)?.remove(PendingCallInputs::ARGUMENTS).unwrap_or(Value::Null);
     let mut row = SecretsRow::default();
     row.add(tool, &arguments, &secret_pointers(change, rules, tool, &arguments)?);
     if row.pointers.is_empty() {

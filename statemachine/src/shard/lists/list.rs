@@ -12,7 +12,7 @@ use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::Facet;
 use crate::shard::storage::read;
-use crate::shard::tools::masking::{Secrets, held_call};
+use crate::shard::tools::masking::{Secrets, pending_call};
 use crate::store::{Fatal, Read};
 
 /// Only inputs up to this size, in bytes, are part of their row. The node that merges the pages of all shards reads
@@ -22,7 +22,7 @@ const INPUTS_BYTES_MAX: u64 = 4096;
 /// The inputs of a run from [`runs_page`], without the secrets of a held call.
 pub fn run_inputs(store: &dyn Read, run: RunId) -> Result<Object, Fatal> {
     let mut inputs = data::inputs(&Journal::new(store, run))?;
-    if held_call(&inputs).is_some() {
+    if pending_call(&inputs).is_some() {
         Secrets::of_inputs(store, run)?.hide_in_inputs(&mut inputs);
     }
     Ok(inputs)

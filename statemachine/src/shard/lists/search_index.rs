@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::{RunId, RunsKey};
-use quorate_views::held_call::HeldCallInputs;
+use quorate_views::pending_call::PendingCallInputs;
 
 use super::call_terms;
 use super::search_terms::input_terms;
@@ -18,7 +18,7 @@ use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::keys::{Facet, Key};
 use crate::shard::storage::ranges::participants;
-use crate::shard::tools::masking::held_call;
+use crate::shard::tools::masking::pending_call;
 use crate::store::{Fatal, Read, Store};
 
 /// Maximum number of indexed words per value, so that a long text does not hide the inputs after it.
@@ -97,7 +97,7 @@ pub fn input_rows(org: &str, place: RunsKey, inputs: &Object, has_terms: bool) -
 /// The arguments of a held call can have secrets. The others are indexed with its proposal.
 pub(crate) fn without_arguments(inputs: &Object) -> Object {
     let mut rest = inputs.clone();
-    rest.remove(HeldCallInputs::ARGUMENTS);
+    rest.remove(PendingCallInputs::ARGUMENTS);
     rest
 }
 
@@ -138,7 +138,7 @@ pub(crate) fn delete_rows(store: &mut dyn Store, head: &Head) -> Result<(), Fata
     for key in input_rows(org, place, &inputs, has_terms) {
         store.delete(key.encode());
     }
-    if replay::CALL_TERMS.applies(store)? && held_call(&inputs).is_some() {
+    if replay::CALL_TERMS.applies(store)? && pending_call(&inputs).is_some() {
         for key in input_rows(org, place, &without_arguments(&inputs), has_terms) {
             store.delete(key.encode());
         }

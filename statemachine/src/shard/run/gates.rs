@@ -110,6 +110,24 @@ pub(crate) fn lacking_at(change: &Change, step: StepIndex) -> Result<Vec<String>
     Facts::of(change).lacking(needs.map_or(&[], Vec::as_slice))
 }
 
+/// An open step, and the open steps of the branches beside it.
+fn current_steps(facts: Facts<'_>, step: StepIndex) -> Vec<StepIndex> {
+    let Facts { process, head, .. } = facts;
+    let is_beside =
+        |other: &StepIndex| *other != step && head.steps[*other].is_open() && process.steps[*other].branch.is_some();
+    [step].into_iter().chain((0..process.steps.len()).filter(is_beside)).collect()
+}
+
+/// The routes of an open step that leave a way through the gates, if the step were completed now without output.
+pub(crate) fn allowed_routes(facts: Facts<'_>, gates: &Gates, step: StepIndex) -> Result<Vec<Target>, Fatal> {
+    let Some(work) = facts.process.steps[step].work() else { return Ok(Vec::new()) };
+    let graph = Graph::new(facts.process, gates).with_unknown_outputs();
+    let ways = OpenRoutes::new(&graph, &current_steps(facts, step));
+    let met = facts.with_work(step, &Object::new()).met(&graph)?;
+    let routes = work.next.targets().into_iter().zip(ways.next(step));
+    Ok(routes.filter(|(_, entry)| ways.exists(**entry, met)).map(|(route, _)| route).collect())
+}
+
 /// The issue of submitted work whose route leaves no way. There is none if the run had no way before: it is blocked at its gate.
 pub(crate) fn check_route(
     change: &Change,
@@ -123,11 +141,7 @@ pub(crate) fn check_route(
     }
     let process = change.process();
     let graph = Graph::new(process, gates).with_unknown_outputs();
-    let is_beside = |other: &StepIndex| {
-        *other != step && change.head.steps[*other].is_open() && process.steps[*other].branch.is_some()
-    };
-    let current: Vec<_> = [step].into_iter().chain((0..process.steps.len()).filter(is_beside)).collect();
-    let ways = OpenRoutes::new(&graph, &current);
+    let ways = OpenRoutes::new(&graph, &current_steps(Facts::of(change), step));
     let facts = Facts::of(change).with_work(step, output);
     let met = facts.met(&graph)?;
     let routes = || work.next.targets().into_iter().zip(ways.next(step));

@@ -16,7 +16,7 @@ use quorate_proto::views::{CallEvent, Correction, Event, EventKind, Reason, Sent
 use quorate_proto::{RunId, codec};
 use quorate_views::actions::{Action, Actions};
 use quorate_views::claim::Extensions;
-use quorate_views::held_call::HeldCallInputs;
+use quorate_views::pending_call::PendingCallInputs;
 use quorate_views::record::Record;
 use quorate_views::run::Data;
 use quorate_views::work_item::Handoff;
@@ -91,10 +91,10 @@ impl SecretsRow {
     }
 }
 
-/// The tool and the arguments, if these are the inputs of a call that a gateway holds.
-pub fn held_call(inputs: &Object) -> Option<(&str, &Object)> {
-    inputs.get(HeldCallInputs::DIGEST)?;
-    inputs.get(HeldCallInputs::TOOL)?.as_str().zip(inputs.get(HeldCallInputs::ARGUMENTS)?.as_object())
+/// The tool and the arguments, if these are the inputs of a pending call.
+pub fn pending_call(inputs: &Object) -> Option<(&str, &Object)> {
+    inputs.get(PendingCallInputs::DIGEST)?;
+    inputs.get(PendingCallInputs::TOOL)?.as_str().zip(inputs.get(PendingCallInputs::ARGUMENTS)?.as_object())
 }
 
 /// The secrets of one run, each with the revision that has brought it.

@@ -52,7 +52,8 @@ async fn check_needs_an_evaluator() {
             "quorate-take-1",
             "quorate-outcomes-1",
             "quorate-actions-1",
-            "quorate-gateway-1"
+            "quorate-gateway-1",
+            "quorate-pending-1"
         ])
     );
 
@@ -100,7 +101,8 @@ async fn evidence_and_events_need_their_tools() {
             "quorate-take-1",
             "quorate-outcomes-1",
             "quorate-actions-1",
-            "quorate-gateway-1"
+            "quorate-gateway-1",
+            "quorate-pending-1"
         ])
     );
 }

@@ -3,10 +3,10 @@
 mod amount;
 mod checks;
 mod common;
-mod held;
 pub(super) mod limit_sentences;
 mod limits;
 pub(super) mod order;
+mod pending_calls;
 mod plain_numbers;
 mod proof;
 pub(super) mod sentences;
@@ -27,7 +27,7 @@ use quorate_statemachine::gates::cost::STEPS_MAX;
 use quorate_views::{Fields as _, Raw};
 
 use self::checks::{Purpose, Scope};
-pub use self::held::holds_calls;
+pub use self::pending_calls::is_for_pending_calls;
 use self::steps::Graph;
 use super::reader::{Node, Reader};
 use super::tools::{TOOL_NAME, TOOLS_MAX, is_tool};
@@ -75,7 +75,7 @@ impl Reader<'_> {
             if !is_tool(tool) {
                 self.issue(&entry, format!("must be {TOOL_NAME}"));
             }
-            if entry.has("writes") && holds_calls(self.context.process) {
+            if entry.has("writes") && is_for_pending_calls(self.context.process) {
                 self.reading_tool(&entry, tool, rules);
                 continue;
             }
@@ -91,8 +91,8 @@ impl Reader<'_> {
                 }
             }
         }
-        if holds_calls(self.context.process) {
-            held::mark_own_routes(rules, &graph);
+        if is_for_pending_calls(self.context.process) {
+            pending_calls::mark_own_routes(rules, &graph);
         }
     }
 

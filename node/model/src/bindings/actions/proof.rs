@@ -35,7 +35,7 @@ impl Reader<'_> {
             );
             return self.issue(place.as_ref().unwrap_or(section), message);
         }
-        if super::holds_calls(process) {
+        if super::is_for_pending_calls(process) {
             return;
         }
         let known = if proof.dead_routes.is_empty() { Vec::new() } else { prove(process, &controls.gates).dead_routes };

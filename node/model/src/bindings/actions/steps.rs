@@ -185,7 +185,7 @@ impl Reader<'_> {
             (!work.next.routes().is_empty()).then_some("a route"),
         ];
         let demands: Vec<_> = demands.into_iter().flatten().map(str::to_owned).collect();
-        if !demands.is_empty() && !super::holds_calls(process) {
+        if !demands.is_empty() && !super::is_for_pending_calls(process) {
             let message = format!(
                 "{made_in} needs {}, so a model or a script must finish it after the calls; without that, a worker needs neither",
                 crate::sentence::list(&demands)

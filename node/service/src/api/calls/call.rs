@@ -304,6 +304,9 @@ impl Api {
             ToolId::Actions => self.actions_of_claim(call).await,
             ToolId::Claimed => self.claimed(call).await,
             ToolId::CheckCall => self.check_call(call).await,
+            ToolId::FindCall => Box::pin(self.find_call(call)).await,
+            ToolId::PendingCall => Box::pin(self.pending_call(call)).await,
+            ToolId::Turn => Box::pin(self.turn(call)).await,
         };
         let leader = || call.shard.map(|shard| self.groups.leader(GroupId::Shard(shard)));
         match result {

@@ -49,6 +49,9 @@ impl Api {
             | ToolId::ListRuns
             | ToolId::Upload
             | ToolId::CheckCall
+            | ToolId::FindCall
+            | ToolId::PendingCall
+            | ToolId::Turn
             | ToolId::Steps => None,
             // An added shard is a home only after all shards know it. Lists rely on that.
             ToolId::StartRun | ToolId::Take => Some(self.home_of(&call.caller.org, call.arguments.str("requestId")?)),

@@ -146,7 +146,7 @@ impl Api {
                 .map(|(place, fields)| (place, fields.declared.iter().map(|field| field.name.clone()).collect()))
                 .collect(),
             titles,
-            is_held_call: quorate_model::bindings::holds_calls(&version.process),
+            is_pending_call: quorate_model::bindings::is_for_pending_calls(&version.process),
             body: version.body,
             people,
             own_part,

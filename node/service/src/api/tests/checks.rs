@@ -67,6 +67,6 @@ fn without_an_evaluator_a_person_decides_after_three_calls() {
     let profiles = at(&server.ok("a1", "describe", "{}"), "profiles").unwrap().to_string();
     assert_eq!(
         profiles,
-        r#"["parallel-1","workflow-1","quorate-claims-1","quorate-access-1","quorate-tools-1","quorate-take-1","quorate-outcomes-1","quorate-actions-1","quorate-gateway-1"]"#
+        r#"["parallel-1","workflow-1","quorate-claims-1","quorate-access-1","quorate-tools-1","quorate-take-1","quorate-outcomes-1","quorate-actions-1","quorate-gateway-1","quorate-pending-1"]"#
     );
 }

@@ -37,6 +37,7 @@ mod money;
 mod outcomes;
 mod pages;
 mod pauses;
+mod pending_calls;
 mod questions;
 mod receipts;
 mod refused_calls;

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 use super::fleets::{with_paused_time, with_runs};
 use super::retention::{cancel, clean, keep_for, on_node, rows};
 use super::server::{TestServer, at, caller, simple, test_clock, text, value, wait};
-use crate::api::{Api, Settings};
+use crate::api::{Api, Settings, ToolId};
 
 const TWO_STEPS: &str = "---\nname: two\ndescription: d\nsteps:\n  - { id: a, agent: Work. }\n  - { id: b, agent: More. }\n  \
      - { id: done, finish: done }\n---\n";
@@ -210,13 +210,16 @@ fn a_wait_ends_with_a_step_or_with_its_time() {
     with_paused_time(async {
         let (agent, arguments) = (caller("a1"), br#"{"requestId":"t","waitSeconds":20}"#);
         let start = Instant::now();
-        assert!(!server.api.wait_for_step(&agent, arguments, start).await);
+        assert!(!server.api.wait_for_answer(&agent, ToolId::Take.tool(), arguments, start).await);
         assert_eq!(start.elapsed().as_secs(), 20);
         let start_run = async {
             sleep(Duration::from_secs(1)).await;
             super::fleets::call(&server, "mira", "start_run", r#"{"process":"p","inputs":{},"requestId":"s"}"#).await
         };
-        assert!(tokio::join!(server.api.wait_for_step(&agent, arguments, Instant::now()), start_run).0);
+        assert!(
+            tokio::join!(server.api.wait_for_answer(&agent, ToolId::Take.tool(), arguments, Instant::now()), start_run)
+                .0
+        );
     });
 }
 

@@ -3,10 +3,12 @@
 use agentprocess::json::Value;
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::tools::CallEntry;
-use quorate_statemachine::shard::actions::view::of_runs;
+use quorate_statemachine::shard::actions::view::{of_runs, routes};
 use quorate_statemachine::shard::effects::comparison::with_destination;
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::tools::{receipts, view};
+use quorate_views::View as _;
+use quorate_views::actions::Actions;
 use quorate_views::call_reply::CallReply;
 
 use super::tools_profile::check_destination;
@@ -61,6 +63,9 @@ impl Api {
         let of = [ActionsOf { run: token.run, item: None }];
         let found = of_runs(&state, &self.definitions, state.at, &call.caller.org, &of, u64::MAX)
             .map_err(|e| storage_error(&e))?;
-        Ok(found.into_iter().next().ok_or_else(run_not_found)?.1.into())
+        let (_, mut actions) = found.into_iter().next().ok_or_else(run_not_found)?;
+        let routes = routes(&state, &self.definitions, &call.caller.org, &token).map_err(|e| storage_error(&e))?;
+        actions.set(Actions::ROUTES, routes.into_json());
+        Ok(actions.into())
     }
 }

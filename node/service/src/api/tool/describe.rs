@@ -31,6 +31,7 @@ impl Api {
             tools::OUTCOMES_PROFILE,
             tools::ACTIONS_PROFILE,
             tools::GATEWAY_PROFILE,
+            tools::PENDING_PROFILE,
         ];
         profiles.extend(always.map(str::to_owned));
         profiles.extend(self.is_copy().then(|| tools::COPY_PROFILE.into()));

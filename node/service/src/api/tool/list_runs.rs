@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::Object;
 use quorate_proto::ask::{self, Ask, for_reader};
-use quorate_proto::{GroupId, PageSize, Refusal, RunFilter, RunId, RunListItem, RunState, RunsKey};
+use quorate_proto::{Caller, GroupId, PageSize, Refusal, RunFilter, RunId, RunListItem, RunState, RunsKey};
 use quorate_views::run::ListedRun;
 
 use crate::api::Api;
@@ -24,21 +24,32 @@ impl Api {
             state: a.str("state").and_then(RunState::parse),
             inputs: a.object("inputs"),
         };
-        let org = &call.caller.org;
-        let query = |after, limit| {
-            for_reader(&call.caller, ask::Runs { org: org.clone(), filter: filter.clone(), after, limit })
-        };
         let from = self.cursor(call).await?.unwrap_or_default();
-        let (rows, next) = self.read_runs(query, from, a.page_size()).await?;
+        let (items, next) = self.listed_runs(&call.caller, &filter, from, a.page_size()).await?;
+        self.page(call, items.into_iter().map(Into::into).collect(), next).await
+    }
+
+    /// The items of a page, each with all its inputs, and the position after them unless they are the last ones.
+    pub(crate) async fn listed_runs(
+        &self,
+        reader: &Caller,
+        filter: &RunFilter,
+        from: Position<RunsKey>,
+        size: PageSize,
+    ) -> Result<(Vec<Object>, Option<Position<RunsKey>>), Refusal> {
+        let query = |after, limit| {
+            for_reader(reader, ask::Runs { org: reader.org.clone(), filter: filter.clone(), after, limit })
+        };
+        let (rows, next) = self.read_runs(query, from, size).await?;
         let mut inputs = self.large_inputs(&rows).await?;
         let items = rows.into_iter().map(|(key, row)| {
             let mut item = row.item;
             if let Some(inputs) = inputs.remove(&key.run) {
                 item.set(ListedRun::INPUTS, inputs);
             }
-            item.into()
+            item
         });
-        self.page(call, items.collect(), next).await
+        Ok((items.collect(), next))
     }
 
     /// A page of runs after `from`, and the position after them unless they are the last ones.

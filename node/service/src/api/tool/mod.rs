@@ -17,6 +17,5 @@ mod tools_profile;
 mod upload;
 
 pub(super) use claim::{RunningClaims, shorten_history, with_history};
-pub use take::is_empty_take;
 pub(crate) use take::without_no_work;
 pub(super) use upload::too_large_issue;

@@ -1,7 +1,6 @@
 //! The tools of the extension `quorate-take-1` (WORK-TAKE, `docs/reference/profiles/take.md`).
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Span;
@@ -16,30 +15,20 @@ use quorate_statemachine::shard::read::{self, RequestRow};
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_views::claim::{ClaimAnswer, ClaimedStep, TakeAnswer};
 use quorate_views::work_item::ReadyItem;
-use tokio::time::{Instant, sleep, timeout};
 
 use super::with_history;
+use crate::api::Api;
 use crate::api::calls::arguments::Arguments;
 use crate::api::calls::call::Call;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::{self, Envelope, ToolError, ToolResult, invalid, retry, storage_error};
 use crate::api::resources::{PROCESS_WORK, WORK};
 use crate::api::updates::subscriptions::RESOURCES_MAX;
-use crate::api::{Api, ToolId};
 
 /// The first lease of a take. It is short, because the caller may have gone away before it got the claim.
 const FIRST_LEASE_S: u64 = 30;
 /// How many shards a take tries before it answers without a step.
 const ROUNDS_MAX: usize = 4;
-/// A waiting call also looks without a notification, for example if its caller has no subscription left.
-const LOOK_INTERVAL: Duration = Duration::from_secs(5);
-const LOOK_INTERVAL_UNSUBSCRIBED: Duration = Duration::from_millis(500);
-const EMPTY: &str = r#"{"claim":null}"#;
-
-/// Whether `quorate_take` has found no step.
-pub fn is_empty_take(answer: &Envelope) -> bool {
-    answer.data() == EMPTY
-}
 
 /// Turns the refusal of an empty take into success. It is a refusal until here, so that no copy of it is under way after the answer.
 pub(crate) fn without_no_work(answer: Envelope) -> Envelope {
@@ -217,37 +206,26 @@ impl Api {
         }
     }
 
-    /// After an empty `quorate_take` that arrived at `start`: waits until a step seems ready. `false` once its `waitSeconds` are over.
-    pub async fn wait_for_step(&self, caller: &Caller, arguments: &[u8], start: Instant) -> bool {
-        let Ok(arguments) = Arguments::parse(ToolId::Take.tool(), &self.settings, arguments) else { return false };
-        let (Some(seconds @ 1..), Ok(filter)) = (arguments.number("waitSeconds"), filter(arguments.fields())) else {
-            return false;
-        };
+    /// After an empty `quorate_take`: waits until a step seems ready. `false` if the caller should go to another node.
+    pub(crate) async fn wait_for_step(&self, caller: &Caller, arguments: &Arguments) -> bool {
+        let Ok(filter) = filter(arguments.fields()) else { return false };
         let mut caller = caller.clone();
         if self.is_held_for(&caller).unwrap_or(true) {
             caller.grant(Grant::Held);
         }
         self.note_agent(&caller, &filter);
         let named = filter.processes.iter().map(|process| format!("{PROCESS_WORK}{process}"));
-        let uris: BTreeSet<_> = named.chain(filter.processes.is_empty().then(|| WORK.to_owned())).collect();
-        let wait = async {
-            let subscription = self.subscribe(&caller, uris).await.ok();
-            loop {
-                let backlog = self.backlog(&caller, &filter);
-                backlog.refresh().await;
-                if backlog.oldest_shard(0).is_some() {
-                    return true;
-                }
-                match &subscription {
-                    Some(subscription) if timeout(LOOK_INTERVAL, subscription.changed()).await == Ok(None) => {
-                        return false;
-                    }
-                    Some(_) => {}
-                    None => sleep(LOOK_INTERVAL_UNSUBSCRIBED).await,
-                }
+        let uris = named.chain(filter.processes.is_empty().then(|| WORK.to_owned())).collect();
+        let watch = self.watch(&caller, uris).await;
+        loop {
+            let backlog = self.backlog(&caller, &filter);
+            backlog.refresh().await;
+            if backlog.oldest_shard(0).is_some() {
+                return true;
             }
-        };
-        let left = Duration::from_secs(seconds).saturating_sub(start.elapsed());
-        !left.is_zero() && timeout(left, wait).await.unwrap_or(false)
+            if !watch.may_have_changed().await {
+                return false;
+            }
+        }
     }
 }

@@ -3,4 +3,5 @@
 pub(crate) mod changes;
 pub mod resources;
 pub mod subscriptions;
+pub(crate) mod wait;
 pub(crate) mod waves;

@@ -9,12 +9,12 @@ use agentprocess::{Process, Step, StepIndex, StepKind};
 use askama::Template;
 use jiff::tz::TimeZone;
 use quorate_env::delivery::{Item, Letter};
-use quorate_model::bindings::holds_calls;
+use quorate_model::bindings::is_for_pending_calls;
 use quorate_model::sentence::{after, quantity, subject_name};
 use quorate_model::view::instruction::{Values, plain, quoted};
 use quorate_model::view::shown::{self, AnyFormat, one_line as cut};
 use quorate_model::view::shown::{FormatWithNames, FormatWithTitles};
-use quorate_model::view::{self, RunData, RunView, WorkItem, held_call};
+use quorate_model::view::{self, RunData, RunView, WorkItem, pending_call};
 use quorate_proto::shard::Notification;
 use quorate_proto::titles::Titles;
 use quorate_proto::views::NoticeDetails;
@@ -208,15 +208,15 @@ fn case(process: &Process, titles: &Titles, view: &RunView, names: &Names) -> St
     let name = quorate_statemachine::shard::subject::subject(process, &view.data.inputs);
     // The name of a held call repeats its headline, with the values from before a correction.
     let name = name
-        .filter(|_| !holds_calls(process))
+        .filter(|_| !is_for_pending_calls(process))
         .map(|(field, value)| format!(" {}", quoted(&cut(&subject_name(&field, &value), NAME_MAX))));
     let requester = cut(&names.of(&view.run.started_by), NAME_MAX);
     format!("{}{} from {requester}", titles.process(&process.name), name.unwrap_or_default())
 }
 
 fn facts(process: &Process, inputs: &Object, time: AnyFormat<'_>) -> Vec<(String, String)> {
-    if holds_calls(process) {
-        return held_call::facts(inputs).into_iter().map(|(label, text)| (label, cut(&text, TEXT_MAX))).collect();
+    if is_for_pending_calls(process) {
+        return pending_call::facts(inputs).into_iter().map(|(label, text)| (label, cut(&text, TEXT_MAX))).collect();
     }
     let text = |name: &str, value: &Value| match shown::table(value, time) {
         Some(table) => format!("a table with {}, on the page", quantity(table.rows.len() as u64, "row")),
@@ -250,7 +250,7 @@ fn notes(
         .records()
         .filter_map(|(step, record)| Some((&record.at, said(&record.by, step, &plain(record.summary.as_ref()?)))));
     // A gateway's summaries are fixed sentences.
-    let earlier: BTreeSet<_> = notes.chain(summaries.max().filter(|_| !holds_calls(process))).collect();
+    let earlier: BTreeSet<_> = notes.chain(summaries.max().filter(|_| !is_for_pending_calls(process))).collect();
     let left_out = earlier.len().saturating_sub(NOTES_MAX);
     let more = (left_out > 0).then(|| format!("Earlier notes on the page: {left_out}."));
     let returned = item.and_then(|item| item.handoff.as_ref()?.returned.as_ref());

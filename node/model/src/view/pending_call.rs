@@ -1,14 +1,14 @@
-//! A call that a gateway holds, in mail and commands. The inputs of its run repeat the call, and only its reason is in the agent's words.
+//! A pending call of a gateway, in mail and commands. The inputs of its run repeat the call, and only its reason is in the agent's words.
 
 use agentprocess::json::Object;
 use quorate_views::Lenient;
-use quorate_views::held_call::HeldCallInputs;
+use quorate_views::pending_call::PendingCallInputs;
 
 use super::visible::visible;
 
 /// The label and the one line of each input that says more than the call itself.
 pub fn facts(inputs: &Object) -> Vec<(String, String)> {
-    let inputs = HeldCallInputs::read_lenient(inputs);
+    let inputs = PendingCallInputs::read_lenient(inputs);
     let labelled = [
         ("Earlier calls", inputs.earlier),
         ("Asked by", inputs.agent),

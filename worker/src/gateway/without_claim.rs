@@ -4,24 +4,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentprocess::json;
-use quorate_views::actions::Actions;
 use quorate_views::call_reply::CheckedCall;
-use quorate_views::held_call::HeldCallInputs;
+use quorate_views::pending_call::{PendingCall, PendingCallInputs, Repeat, RunProgress};
 use rmcp::model::{CallToolResponse, CallToolResult};
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::cluster::Agent;
-use super::held_call::{HeldCall, Repeat, State};
-use super::holding::{HoldAttempt, refusal};
+use super::cluster::{Agent, refusal};
 use super::pool::Slot;
 use super::session_log::SessionLog;
 use super::sessions::Session;
-use super::{ANSWER_TIMEOUT, Gateway, progress, tasks};
+use super::start::WriteRequest;
+use super::{ANSWER_TIMEOUT, Gateway, answer, progress, tasks};
 use crate::exact;
 use crate::replies;
-use crate::server::{CallError, SHORT_TIMEOUT};
+use crate::server::CallError;
 use crate::tools::{Outcome, Tool, ValidationPurpose, key_argument, schema};
 use crate::views;
 
@@ -30,8 +28,7 @@ const ARGUMENTS_BYTES_MAX: usize = 64 << 10;
 const DEPTH_MAX: usize = 64;
 /// Time limit for checking a read. When many agents read at once, a late answer is better than a refusal.
 const READ_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
-const FIRST_POLL: Duration = Duration::from_millis(15);
-const LONGEST_POLL: Duration = Duration::from_secs(1);
+const FAILURE_PAUSE: Duration = Duration::from_secs(1);
 /// The longest wait without progress notifications. Many clients and proxies give up after a minute.
 const SILENT_WAIT_MAX: Duration = Duration::from_secs(50);
 const WAIT_MAX: Duration = Duration::from_mins(10);
@@ -54,7 +51,7 @@ pub fn digest(agent: &str, tool: &str, arguments: &Value) -> Option<String> {
 
 /// The process of 0.4.0 lacks the inputs for order and sessions.
 pub fn has_sessions(checked: &CheckedCall) -> bool {
-    [HeldCallInputs::POSITION, HeldCallInputs::SESSION, HeldCallInputs::REPLICA]
+    [PendingCallInputs::POSITION, PendingCallInputs::SESSION, PendingCallInputs::REPLICA]
         .iter()
         .all(|name| checked.has_input(name))
 }
@@ -106,24 +103,24 @@ impl Gateway {
             Ok(labels) => labels,
             Err(reason) => return refuse(&reason),
         };
-        let reason = options.reason.as_ref().filter(|_| checked.has_input(HeldCallInputs::AGENT_REASON));
-        let inputs = HeldCallInputs {
+        let reason = options.reason.as_ref().filter(|_| checked.has_input(PendingCallInputs::AGENT_REASON));
+        let inputs = PendingCallInputs {
             call: labels.run_name(),
             agent: checked.agent.clone(),
             tool: path,
             arguments: views::strict(&arguments).ok(),
             digest,
-            destination: tool.destination.clone().filter(|_| checked.has_input(HeldCallInputs::DESTINATION)),
+            destination: tool.destination.clone().filter(|_| checked.has_input(PendingCallInputs::DESTINATION)),
             requester: checked.acts_for.clone().unwrap_or_default(),
             agent_reason: reason.map(|reason| labels.reason(reason)),
-            ..HeldCallInputs::default()
+            ..PendingCallInputs::default()
         };
         let session = match self.session_without_claim(&checked, tool) {
             Ok(session) => session,
             Err(reason) => return refuse(&reason),
         };
         let again = options.again.as_deref();
-        let holding = HoldAttempt {
+        let request = WriteRequest {
             gateway: self,
             agent,
             process,
@@ -135,30 +132,28 @@ impl Gateway {
             asked_at: start,
         };
         let (call, repeat) =
-            match timeout(ANSWER_TIMEOUT.saturating_sub(start.elapsed()), Box::pin(holding.find_or_start())).await {
+            match timeout(ANSWER_TIMEOUT.saturating_sub(start.elapsed()), Box::pin(request.find_or_start())).await {
                 Ok(Ok(found)) => found,
                 Ok(Err(error @ (CallError::Refused(_) | CallError::Unauthorized(_)))) => {
                     return refuse(&replies::sentence(&error));
                 }
                 Ok(Err(CallError::Unavailable(_))) | Err(_) => return replies::error(UNCONFIRMED).into(),
             };
-        self.metrics.count_call(&tool.server, if repeat == Repeat::No { "held" } else { "repeated" });
-        let call = self.follow(agent, call, start + ANSWER_TIMEOUT, |state| state == State::Running).await;
-        let runs_url = &checked.runs_url;
-        if options.accepts_task && call.state().is_open() && !repeat.is_unclear() {
-            return CallToolResponse::Task(tasks::created(&call, runs_url));
+        self.metrics.count_call(&tool.server, if repeat.is_none() { "held" } else { "repeated" });
+        let call = self.follow(agent, call, start + ANSWER_TIMEOUT, |state| state == RunProgress::Running).await;
+        if options.accepts_task && call.state.is_open() && !answer::is_unclear(repeat) {
+            return CallToolResponse::Task(tasks::created(&call));
         }
-        self.answer_of(&call, runs_url, repeat).into()
+        self.answer_of(&call, repeat).into()
     }
 
-    pub(super) fn answer_of(&self, call: &HeldCall, runs_url: &str, repeat: Repeat) -> CallToolResult {
-        let answer = call.answer(runs_url, repeat);
-        let HeldCallInputs { agent, tool, .. } = call.inputs();
-        self.links.add(agent, self.accepted.server_of(tool), &answer);
+    pub(super) fn answer_of(&self, call: &PendingCall, repeat: Option<Repeat>) -> CallToolResult {
+        let answer = answer::of_call(call, repeat);
+        self.links.add(&call.agent, self.accepted.server_of(&call.tool), &answer);
         answer
     }
 
-    /// Returns the session for a read without a claim. If held calls cannot name one, they use the main connection, so reads must too.
+    /// Returns the session for a read without a claim. If pending calls cannot name one, they use the main connection, so reads must too.
     fn session_without_claim(&self, checked: &CheckedCall, tool: &Tool) -> Result<Option<Arc<Session>>, String> {
         if has_sessions(checked) { self.pool.session_of(&checked.agent, tool) } else { Ok(None) }
     }
@@ -197,65 +192,46 @@ impl Gateway {
     pub(super) async fn wait_for_call(&self, agent: &Agent, id: &str, limit: Duration) -> CallToolResult {
         let heartbeat = agent.progress.get().filter(|_| limit > SILENT_WAIT_MAX);
         let deadline = Instant::now() + limit.min(if heartbeat.is_some() { WAIT_MAX } else { SILENT_WAIT_MAX });
-        let (call, runs_url) = match self.find_call(agent, id).await {
-            Ok(found) => found,
+        let call = match self.find_call(agent, id).await {
+            Ok(call) => call,
             Err(error) => return replies::error(replies::sentence(&error)),
         };
-        let wait = self.follow(agent, call, deadline, State::is_open);
+        let wait = self.follow(agent, call, deadline, RunProgress::is_open);
         let call = match heartbeat {
             Some(sender) => progress::with_heartbeat(sender, wait).await,
             None => wait.await,
         };
-        self.answer_of(&call, &runs_url, Repeat::No)
+        self.answer_of(&call, None)
     }
 
-    /// Finds the held call with an id that an agent names. Also returns the start of its page's URL.
-    pub(super) async fn find_call(&self, agent: &Agent, id: &str) -> Result<(HeldCall, String), CallError> {
-        let process = self.args.hold.as_deref().unwrap_or_default();
-        let about = self.check_call(Some(agent), json!({ "process": process }), SHORT_TIMEOUT);
+    /// Finds the pending call with an id that an agent names.
+    pub(super) async fn find_call(&self, agent: &Agent, id: &str) -> Result<PendingCall, CallError> {
         let unknown = "There is no pending call with this id. Use the id in the answer “Not done yet”.";
-        match tokio::try_join!(Box::pin(self.held_call(agent, id)), Box::pin(about)) {
-            Ok((call, about)) if call.process() == process => Ok((call, about.runs_url)),
+        match Box::pin(self.pending_call(agent, id)).await {
+            Ok(call) if Some(&call.process) == self.args.hold.as_ref() => Ok(call),
             Err(error) if !error.is("not_found") => Err(error),
             Ok(_) | Err(_) => Err(refusal("not_found", unknown.to_owned())),
         }
-    }
-
-    pub(super) async fn held_call(&self, agent: &Agent, id: &str) -> Result<HeldCall, CallError> {
-        let mut call =
-            HeldCall::new(self.read_cluster(Some(agent), "get_run", json!({ "runId": id }), SHORT_TIMEOUT).await?);
-        if call.has_problem() || call.has_decision() {
-            call.set_actions(&self.actions_of(agent, id).await?);
-        }
-        Ok(call)
-    }
-
-    async fn actions_of(&self, agent: &Agent, id: &str) -> Result<Actions, CallError> {
-        let found = self.request(agent, "resources/read", &json!({ "uri": format!("actions://{id}") }), None).await?;
-        let json = exact::parse(found["contents"][0]["text"].as_str().unwrap_or_default()).unwrap_or_default();
-        views::strict(&json)
-            .map_err(|error| CallError::Unavailable(format!("cannot read the actions of {id}: {error}")))
     }
 
     /// The latest that is known of a call when `goes_on` ends, at the deadline, or when the gateway stops.
     async fn follow(
         &self,
         agent: &Agent,
-        mut call: HeldCall,
+        mut call: PendingCall,
         deadline: Instant,
-        goes_on: fn(State) -> bool,
-    ) -> HeldCall {
-        let poll = async {
-            let mut pause = FIRST_POLL;
-            while goes_on(call.state()) {
-                sleep(pause).await;
-                pause = (pause * 3 / 2).min(LONGEST_POLL);
-                if let Ok(later) = self.held_call(agent, call.id()).await {
-                    call = later;
+        goes_on: fn(RunProgress) -> bool,
+    ) -> PendingCall {
+        let wait = async {
+            while goes_on(call.state) {
+                match self.next_change(Some(agent), &call.id, &call.etag).await {
+                    Ok(Some(later)) => call = later,
+                    Ok(None) => (),
+                    Err(_) => sleep(FAILURE_PAUSE).await,
                 }
             }
         };
-        drop(tokio::time::timeout_at(deadline, self.stopping.run_until_cancelled(Box::pin(poll))).await);
+        drop(tokio::time::timeout_at(deadline, self.stopping.run_until_cancelled(Box::pin(wait))).await);
         call
     }
 }

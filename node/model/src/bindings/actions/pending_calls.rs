@@ -5,29 +5,27 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::Process;
 use quorate_proto::actions::ActionRule;
 use quorate_proto::tools::{ToolRule, ToolRules};
+use quorate_views::pending_call::{EXECUTE, PROPOSE};
 
 use super::steps::Graph;
 use crate::bindings::reader::{Node, Reader};
 
-const PROPOSE: &str = "propose";
-const MAKE: &str = "make";
-
 /// The gateway chooses the routes of such a process, and finishes its making step.
-pub fn holds_calls(process: &Process) -> bool {
+pub fn is_for_pending_calls(process: &Process) -> bool {
     let has_input = |name: &str| process.inputs.declared.iter().any(|field| field.name == name);
-    [PROPOSE, MAKE].iter().all(|step| process.step_index(step).is_some()) && has_input("tool") && has_input("digest")
+    [PROPOSE, EXECUTE].iter().all(|step| process.step_index(step).is_some()) && has_input("tool") && has_input("digest")
 }
 
 /// Without this mark, the gate of `make` would demand approvals on different routes, which no run can have.
 pub(super) fn mark_own_routes(rules: &mut ToolRules, graph: &Graph<'_>) {
-    let tiers = rules.actions().filter(|bound| bound.made_in == MAKE).flat_map(|bound| bound.action.tiers());
+    let tiers = rules.actions().filter(|bound| bound.made_in == EXECUTE).flat_map(|bound| bound.action.tiers());
     let approvals: BTreeSet<_> = tiers.map(|tier| tier.approval.clone()).collect();
     let has_own_route = |action: &ActionRule| {
         let others = || approvals.iter().filter(|other| action.tier(other).is_none());
         let mut always_needed = action.tiers().filter(|tier| !tier.has_threshold());
         always_needed.any(|tier| others().any(|other| graph.are_alternatives(&tier.approval, other)))
     };
-    let of_make = rules.steps.get_mut(MAKE).into_iter().flat_map(BTreeMap::values_mut);
+    let of_make = rules.steps.get_mut(EXECUTE).into_iter().flat_map(BTreeMap::values_mut);
     for action in of_make.filter_map(|rule| rule.effect.action.as_deref_mut()) {
         action.has_own_route = has_own_route(action);
     }

@@ -1,8 +1,8 @@
-//! A call that a gateway holds. The gateway has written the inputs and the summaries of its run, and the agent only its reason.
+//! A pending call of a gateway. The gateway has written the inputs and the summaries of its run, and the agent only its reason.
 
 use agentprocess::json::Value;
 use agentprocess::time::Timestamp;
-use quorate_model::bindings::holds_calls;
+use quorate_model::bindings::is_for_pending_calls;
 use quorate_model::story::{Act, Fact, Story};
 use quorate_model::view::allowed::Allowed;
 use quorate_proto::InboxQuery;
@@ -35,7 +35,7 @@ pub(super) fn claim(run: &Run) -> Quote {
 }
 
 pub(super) fn omit_fixed_sentences(story: &mut Story, run: &Run) {
-    if holds_calls(&run.version.process) {
+    if is_for_pending_calls(&run.version.process) {
         for entry in story.entries.iter_mut().filter(|entry| entry.act == Act::Done && entry.is_by_agent()) {
             entry.facts.retain(|fact| !matches!(fact, Fact::Said { .. }));
         }
