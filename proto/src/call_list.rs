@@ -5,6 +5,7 @@ use std::cmp::{Ordering, Reverse};
 use agentprocess::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::call_state::KnownOutcome;
 use crate::id::RunId;
 
 /// The sort key of the list: newest call first, then by run id.
@@ -30,36 +31,6 @@ impl PartialOrd for CallKey {
     }
 }
 
-/// What is known about the effect of a call, from its agent or from a person. Keys of rows contain the number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum ListedOutcome {
-    Running = 0,
-    Done = 1,
-    Failed = 2,
-    Unknown = 3,
-    NotMade = 4,
-    Refused = 5,
-}
-
-impl ListedOutcome {
-    pub const ALL: [Self; 6] = [Self::Running, Self::Done, Self::Failed, Self::Unknown, Self::NotMade, Self::Refused];
-
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Running => "running",
-            Self::Done => "done",
-            Self::Failed => "failed",
-            Self::Unknown => "unknown",
-            Self::NotMade => "not_made",
-            Self::Refused => "refused",
-        }
-    }
-
-    pub fn parse(text: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|outcome| outcome.as_str() == text)
-    }
-}
-
 /// Each index has the calls with one such property.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum CallFacet {
@@ -71,7 +42,7 @@ pub enum CallFacet {
     Agent(String),
     /// The calls approved by the person with this identity id.
     Approver(String),
-    Outcome(ListedOutcome),
+    Outcome(KnownOutcome),
     /// A word of its arguments.
     Term(String),
 }

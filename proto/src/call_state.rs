@@ -1,5 +1,8 @@
 //! What has become of a call that may write. The limits, the lists, the pages and the story of a run all follow from it.
 
+use quorate_views::View;
+use serde::{Deserialize, Serialize};
+
 use crate::tools::CallOutcome;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +32,29 @@ pub enum CallNews {
     Happened,
     /// A person lets it no longer count: it did not happen, or she wants a second effect.
     Freed,
+}
+
+/// What people are told about the effect of a call. Keys of rows contain the number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, View)]
+pub enum KnownOutcome {
+    Running = 0,
+    /// In the list of calls, this includes the last three. Elsewhere, the call's result meets the rule of success.
+    Done = 1,
+    Failed = 2,
+    Unknown = 3,
+    NotMade = 4,
+    Refused = 5,
+    /// The tool has answered, and has no rule of success.
+    Answered = 6,
+    /// A person has said that it happened.
+    Happened = 7,
+    MadeByHand = 8,
+}
+
+impl KnownOutcome {
+    /// The outcomes that the list of calls tells apart.
+    pub const LISTED: [Self; 6] =
+        [Self::Running, Self::Done, Self::Failed, Self::Unknown, Self::NotMade, Self::Refused];
 }
 
 impl CallState {

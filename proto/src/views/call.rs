@@ -4,6 +4,7 @@ use agentprocess::json::Object;
 use quorate_views::{OrderedMap, Raw, View};
 
 use super::RecordedRule;
+use crate::call_state::KnownOutcome;
 use crate::tools::{CallAnswer, CallOutcome};
 
 /// The fields of all events about a call. Each event has some of them.
@@ -74,7 +75,7 @@ pub struct CallDisplay {
 #[view(optional)]
 pub struct CallListFields {
     pub agent: Option<String>,
-    /// The name of a [`ListedOutcome`](crate::call_list::ListedOutcome).
+    /// The name of one of [`KnownOutcome::LISTED`].
     pub outcome: String,
     pub result: Option<String>,
     pub settled_by: Option<String>,
@@ -112,22 +113,6 @@ pub struct CallStatus {
     pub again_asked_by: Option<String>,
     pub on_repeat: Raw<OnRepeat>,
     pub reworked_by: Vec<String>,
-}
-
-/// What the server knows about the effect of a call, and from whom.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, View)]
-pub enum KnownOutcome {
-    Running,
-    Unknown,
-    NotMade,
-    Failed,
-    /// The call's result meets the rule of success.
-    Done,
-    /// The tool has answered, and has no rule of success.
-    Answered,
-    /// A person has said that it happened.
-    Happened,
-    MadeByHand,
 }
 
 /// What becomes of the same call after a return or a rework.

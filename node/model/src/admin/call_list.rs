@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_proto::call_list::{CallFacet, CallFilter, ListedOutcome};
+use quorate_proto::call_list::{CallFacet, CallFilter};
+use quorate_proto::call_state::KnownOutcome;
 use quorate_proto::views::{CallDisplay, Objection};
 use quorate_proto::{Code, Refusal};
 use quorate_statemachine::shard::lists::call_terms::{self, TERMS_PER_CALL_MAX};
@@ -40,6 +41,10 @@ pub struct CallQuery {
     pub limit: Option<usize>,
 }
 
+fn listed_outcome(text: &str) -> Option<KnownOutcome> {
+    KnownOutcome::parse(&text.replace('-', "_")).filter(|outcome| KnownOutcome::LISTED.contains(outcome))
+}
+
 impl CallQuery {
     /// `id_of` finds the identity id for an address.
     pub fn filter(&self, id_of: impl Fn(&str) -> Option<String>) -> Result<CallFilter, Refusal> {
@@ -66,12 +71,12 @@ impl CallQuery {
             Some(_) => issues.push(format!("q: must have 1 to {TERMS_PER_CALL_MAX} words, or be left out")),
             None => {}
         }
-        match self.outcome.as_deref().map(|text| ListedOutcome::parse(&text.replace('-', "_"))) {
+        match self.outcome.as_deref().map(listed_outcome) {
             Some(Some(outcome)) => filter.facets.push(CallFacet::Outcome(outcome)),
             Some(None) => {
                 issues.push(format!(
                     "outcome: must be one of {}",
-                    ListedOutcome::ALL.map(ListedOutcome::as_str).join(", ")
+                    KnownOutcome::LISTED.map(|outcome| outcome.as_str()).join(", ")
                 ));
             }
             None => {}

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use agentprocess::json::{Object, Value};
+use quorate_proto::call_state::KnownOutcome;
 use quorate_proto::tools::CallOutcome;
-use quorate_proto::views::{CallEvent, KnownOutcome, OnRepeat};
+use quorate_proto::views::{CallEvent, OnRepeat};
 use quorate_views::View;
 use serde_json::value::RawValue;
 
@@ -153,7 +154,7 @@ impl RecordedCall {
             }
             _ if self.freed => "A person has said that it did not happen.",
             Some(KnownOutcome::Running) => "It is under way.",
-            Some(KnownOutcome::NotMade) => "It did not reach the tool.",
+            Some(KnownOutcome::NotMade | KnownOutcome::Refused) => "It did not reach the tool.",
             Some(KnownOutcome::Failed) => "It failed. It may still have had an effect.",
             Some(KnownOutcome::Done) => "It is done.",
             Some(KnownOutcome::Answered) => "The tool has answered.",

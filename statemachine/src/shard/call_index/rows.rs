@@ -2,8 +2,8 @@
 
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
-use quorate_proto::call_list::{CallFacet, CallKey, ListedOutcome};
-use quorate_proto::call_state::CallState;
+use quorate_proto::call_list::{CallFacet, CallKey};
+use quorate_proto::call_state::{CallState, KnownOutcome};
 use quorate_proto::{RunId, codec};
 use serde::{Deserialize, Serialize};
 
@@ -27,7 +27,7 @@ pub struct ListedCall {
 /// What has become of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Standing {
-    pub(super) outcome: ListedOutcome,
+    pub(super) outcome: KnownOutcome,
     /// The revision with its result.
     pub(super) recorded: Option<u64>,
     /// The revision in which a person has decided its outcome.
@@ -35,17 +35,15 @@ pub(super) struct Standing {
 }
 
 impl Standing {
-    pub(super) const REFUSED: Self = Self { outcome: ListedOutcome::Refused, recorded: None, settled: None };
+    pub(super) const REFUSED: Self = Self { outcome: KnownOutcome::Refused, recorded: None, settled: None };
 
     pub(super) fn of(call: &CallRow, step: &StepHead) -> Self {
         let outcome = match call.state() {
-            CallState::Unknown if call.is_running(step) => ListedOutcome::Running,
-            CallState::Unknown => ListedOutcome::Unknown,
-            CallState::Done | CallState::Happened | CallState::WrittenOff | CallState::MadeByHand => {
-                ListedOutcome::Done
-            }
-            CallState::Failed => ListedOutcome::Failed,
-            CallState::NotMade | CallState::Denied => ListedOutcome::NotMade,
+            CallState::Unknown if call.is_running(step) => KnownOutcome::Running,
+            CallState::Unknown => KnownOutcome::Unknown,
+            CallState::Done | CallState::Happened | CallState::WrittenOff | CallState::MadeByHand => KnownOutcome::Done,
+            CallState::Failed => KnownOutcome::Failed,
+            CallState::NotMade | CallState::Denied => KnownOutcome::NotMade,
         };
         Self { outcome, recorded: call.recorded(), settled: call.settled_in() }
     }

@@ -4,7 +4,7 @@ use agentprocess::StepIndex;
 use agentprocess::time::Span;
 use quorate_proto::Reply;
 use quorate_proto::limits::Clearance;
-use quorate_proto::question::Question;
+use quorate_proto::question::{EarlierEffects, Question};
 use quorate_proto::shard::Token;
 use quorate_proto::tools::ToolRule;
 use quorate_views::texts::DO_NOT_CALL;
@@ -64,7 +64,9 @@ pub(super) fn execute(
     {
         return paused::end_claim(call, change, token.step as StepIndex, &stop);
     }
-    candidate.store_judgement(&mut change, &verdict);
+    if details.action.is_some() && keeps_judgement(&verdict) {
+        candidate.plan.store(&mut change);
+    }
     let new = candidate.new;
     match verdict {
         Verdict::Begin(allowed_by) => begin(call, change, new, allowed_by, description),
@@ -134,4 +136,16 @@ fn wait(call: &Call, change: &Change, token: &Token, reason: String, pause: Opti
     let pause = pause.unwrap_or(if is_long { LONG_PAUSE } else { Span(FIRST_PAUSE.0 << doublings) });
     let (writes, _) = give_back::execute(call, token, Some(&reason), pause)?;
     Ok((writes, Reply::Waiting { until: call.at.plus(pause), reason }))
+}
+
+/// Whether the judgement of the step's queue is stored. That is only a cache, but replicas of all releases must store it after the same verdicts.
+fn keeps_judgement(verdict: &Verdict) -> bool {
+    if let Verdict::Ask(Question::PassedOverAction { earlier, .. }) = verdict {
+        return !earlier.as_ref().is_some_and(EarlierEffects::are_of_other_cluster);
+    }
+    matches!(
+        verdict,
+        Verdict::Begin(_)
+            | Verdict::Ask(Question::ChangedTool { .. } | Question::ExpiredApproval { .. } | Question::Restored { .. })
+    )
 }

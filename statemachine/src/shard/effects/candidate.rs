@@ -56,7 +56,7 @@ pub(crate) struct Candidate<'a> {
     /// `None` if the call needs no intent record.
     pub(super) intents: Option<Intents>,
     /// With the judgement of the step's queue.
-    pub(super) plan: Plan,
+    pub(crate) plan: Plan,
 }
 
 pub(super) enum Origin {

@@ -2,7 +2,8 @@
 
 use agentprocess::time::Timestamp;
 use quorate_proto::bindings::Principal;
-use quorate_proto::call_list::{CallFacet, CallKey, ListedOutcome};
+use quorate_proto::call_list::{CallFacet, CallKey};
+use quorate_proto::call_state::KnownOutcome;
 use quorate_proto::limits::{CounterId, UseId};
 use quorate_proto::shard::NoticeReceiver;
 use quorate_proto::webhooks::{DeliveryResult, WebhookId};
@@ -68,7 +69,7 @@ macro_rules! enums {
 
 /// The number of the variant, for an enum without fields that lists them in `ALL`.
 macro_rules! numbered {
-    ($($type:ty),*) => {$(
+    ($($type:ident::$variants:ident),*) => {$(
         impl Part for $type {
             fn write(&self, key: Writer) -> Writer {
                 key.byte(*self as u8)
@@ -76,7 +77,7 @@ macro_rules! numbered {
 
             fn read(reader: &mut Reader) -> Option<Self> {
                 let byte = reader.byte()?;
-                Self::ALL.into_iter().find(|variant| *variant as u8 == byte)
+                Self::$variants.into_iter().find(|variant| *variant as u8 == byte)
             }
         }
     )*};
@@ -106,7 +107,7 @@ enums! {
     },
 }
 
-numbered!(DeliveryResult, ListedOutcome, RunState, StuckCause, TimerKind);
+numbered!(DeliveryResult::ALL, KnownOutcome::LISTED, RunState::ALL, StuckCause::ALL, TimerKind::ALL);
 
 impl Part for Option<Box<Principal>> {
     fn write(&self, key: Writer) -> Writer {

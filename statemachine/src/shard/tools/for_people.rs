@@ -6,10 +6,10 @@ use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{StepIndex, StepKind};
 use quorate_proto::bindings::RunRules;
-use quorate_proto::call_state::CallState;
+use quorate_proto::call_state::{CallState, KnownOutcome};
 use quorate_proto::money::AmountRule;
 use quorate_proto::tools::{CallAnswer, CallOutcome, ToolRules};
-use quorate_proto::views::{self, CallDisplay, CallEvent, CallStatus, CallStatusList, KnownOutcome, OnRepeat};
+use quorate_proto::views::{self, CallDisplay, CallEvent, CallStatus, CallStatusList, OnRepeat};
 use quorate_proto::{Caller, RunId, WorkKey};
 use quorate_views::{Fields, OrderedMap, Raw};
 

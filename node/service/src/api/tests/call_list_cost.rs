@@ -8,7 +8,8 @@ use agentprocess::time::Timestamp;
 use quorate_adapters::engine::rocks::Rocks;
 use quorate_env::engine::{Batch, Engine as _, EngineRead as _, Table};
 use quorate_proto::bindings::Access;
-use quorate_proto::call_list::{CallFacet, CallFilter, CallKey, ListedOutcome};
+use quorate_proto::call_list::{CallFacet, CallFilter, CallKey};
+use quorate_proto::call_state::KnownOutcome;
 use quorate_proto::{Page, Query, QueryAnswer, RunId, WorkListItem, codec};
 use quorate_statemachine::query::answer;
 use quorate_statemachine::shard::Definitions;
@@ -68,7 +69,7 @@ fn with_calls(rows: &MemoryStore, calls: usize) -> MemoryStore {
 fn filters() -> [(&'static str, CallFilter); 3] {
     let of = |facets| CallFilter { facets, ..CallFilter::default() };
     let tool = CallFacet::Tool("bank/pay".to_owned());
-    let three = vec![tool.clone(), CallFacet::Agent("a1".to_owned()), CallFacet::Outcome(ListedOutcome::Failed)];
+    let three = vec![tool.clone(), CallFacet::Agent("a1".to_owned()), CallFacet::Outcome(KnownOutcome::Failed)];
     [("all", of(Vec::new())), ("tool", of(vec![tool])), ("tool, agent and outcome", of(three))]
 }
 

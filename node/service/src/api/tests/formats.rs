@@ -3,7 +3,8 @@
 use agentprocess::json::{Object, Value};
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::actions::ActionsOf;
-use quorate_proto::call_list::{CallFacet, CallFilter, CallKey, ListedOutcome};
+use quorate_proto::call_list::{CallFacet, CallFilter, CallKey};
+use quorate_proto::call_state::KnownOutcome;
 use quorate_proto::figures::{
     CheckVerdict, Counter, FigureCounts, FigureFilter, FigureScope, OpenAttempts, OpenWork, ProcessCounts, StepCounter,
     Tally,
@@ -150,7 +151,8 @@ fn queries() -> Vec<(&'static str, Query)> {
 
 fn call_filter() -> CallFilter {
     let named = [CallFacet::Process, CallFacet::Tool, CallFacet::Agent, CallFacet::Approver];
-    let facets = named.map(|facet| facet("x".to_owned())).into_iter().chain(ListedOutcome::ALL.map(CallFacet::Outcome));
+    let facets =
+        named.map(|facet| facet("x".to_owned())).into_iter().chain(KnownOutcome::LISTED.map(CallFacet::Outcome));
     CallFilter { facets: facets.chain([CallFacet::All]).collect(), since: Some(AT), before: Some(AT) }
 }
 

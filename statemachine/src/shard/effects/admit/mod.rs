@@ -16,7 +16,6 @@ use quorate_proto::question::{EarlierEffect, EarlierEffects, Question};
 use super::announced::ForeignCall;
 use super::candidate::{Candidate, Origin};
 use super::objection::Objection;
-use crate::shard::run::change::Change;
 
 #[derive(Debug)]
 pub(crate) enum Verdict {
@@ -63,23 +62,5 @@ impl Candidate<'_> {
         };
         question(effects.to_vec()).filter(|question| !self.waivers.answer(question, self.place))?;
         question([effects, others].concat())
-    }
-
-    /// Stores the judgement of the queue. That is only a cache, but replicas of all releases must store it after the same verdicts.
-    pub(crate) fn store_judgement(&self, change: &mut Change, verdict: &Verdict) {
-        let is_stored = if let Verdict::Ask(Question::PassedOverAction { earlier, .. }) = verdict {
-            !earlier.as_ref().is_some_and(EarlierEffects::are_of_other_cluster)
-        } else {
-            matches!(
-                verdict,
-                Verdict::Begin(_)
-                    | Verdict::Ask(
-                        Question::ChangedTool { .. } | Question::ExpiredApproval { .. } | Question::Restored { .. }
-                    )
-            )
-        };
-        if is_stored && matches!(self.origin, Origin::Action(_)) {
-            self.plan.store(change);
-        }
     }
 }
