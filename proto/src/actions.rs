@@ -55,7 +55,7 @@ pub struct ActionRule {
     /// Whether a failed call ends its run, so that no person is asked.
     #[serde(skip)]
     pub final_errors: bool,
-    /// Whether another tool is approved on another route to the making step. Only runs with this tool then need its approvals.
+    /// Whether another tool is approved on another route to the executing step. Only runs with this tool then need its approvals.
     /// No file has this field: it follows from the process.
     #[serde(skip)]
     pub has_own_route: bool,

@@ -13,7 +13,7 @@ pub enum CallState {
     /// The tool has answered with an error. It may have had an effect before.
     Failed,
     /// The call has not reached the tool.
-    NotMade,
+    NotExecuted,
     /// A person has said that it happened.
     Happened,
     /// A person has said that it did not happen.
@@ -21,7 +21,7 @@ pub enum CallState {
     /// The call is done, and people have allowed a second effect.
     WrittenOff,
     /// A person has made an action outside of Quorate.
-    MadeByHand,
+    ExecutedByHand,
 }
 
 /// What somebody learns or decides about a call after its beginning.
@@ -42,19 +42,21 @@ pub enum KnownOutcome {
     Done = 1,
     Failed = 2,
     Unknown = 3,
-    NotMade = 4,
+    #[view(rename = "not_made")]
+    NotExecuted = 4,
     Refused = 5,
     /// The tool has answered, and has no rule of success.
     Answered = 6,
     /// A person has said that it happened.
     Happened = 7,
-    MadeByHand = 8,
+    #[view(rename = "made_by_hand")]
+    ExecutedByHand = 8,
 }
 
 impl KnownOutcome {
     /// The outcomes that the list of calls tells apart.
     pub const LISTED: [Self; 6] =
-        [Self::Running, Self::Done, Self::Failed, Self::Unknown, Self::NotMade, Self::Refused];
+        [Self::Running, Self::Done, Self::Failed, Self::Unknown, Self::NotExecuted, Self::Refused];
 }
 
 impl CallState {
@@ -69,7 +71,7 @@ impl CallState {
             CallNews::Ended(CallOutcome::Done) => Self::Done,
             CallNews::Ended(_) if self == Self::Denied => self,
             CallNews::Ended(CallOutcome::Failed) => Self::Failed,
-            CallNews::Ended(CallOutcome::NotMade) => Self::NotMade,
+            CallNews::Ended(CallOutcome::NotExecuted) => Self::NotExecuted,
             CallNews::Ended(CallOutcome::Unknown) => Self::Unknown,
         }
     }
@@ -77,16 +79,16 @@ impl CallState {
     /// Whether it is known to have had its effect.
     pub fn is_done(self) -> bool {
         match self {
-            Self::Done | Self::Happened | Self::WrittenOff | Self::MadeByHand => true,
-            Self::Unknown | Self::Failed | Self::NotMade | Self::Denied => false,
+            Self::Done | Self::Happened | Self::WrittenOff | Self::ExecutedByHand => true,
+            Self::Unknown | Self::Failed | Self::NotExecuted | Self::Denied => false,
         }
     }
 
     /// Whether it may have had an effect that nobody has written off.
     pub fn counts(self) -> bool {
         match self {
-            Self::Unknown | Self::Done | Self::Failed | Self::Happened | Self::MadeByHand => true,
-            Self::NotMade | Self::Denied | Self::WrittenOff => false,
+            Self::Unknown | Self::Done | Self::Failed | Self::Happened | Self::ExecutedByHand => true,
+            Self::NotExecuted | Self::Denied | Self::WrittenOff => false,
         }
     }
 

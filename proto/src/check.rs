@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub struct Evaluation {
     pub model: String,
     /// One answer to each question of the step. `None` if the evaluator did not answer.
-    pub answers: Option<Vec<Answer>>,
+    pub answers: Option<Vec<EvaluatorAnswer>>,
     /// Whether the evaluator saw only a part of the run data (CHK-TRUNC).
     pub truncated: bool,
     pub thresholds: Thresholds,
@@ -17,7 +17,7 @@ pub struct Evaluation {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Answer {
+pub enum EvaluatorAnswer {
     /// The probability of "yes".
     YesNo(Number),
     /// The name of the chosen answer.

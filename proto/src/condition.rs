@@ -79,7 +79,7 @@ pub fn split_path(path: &str) -> Option<(Option<&str>, &str)> {
     Some((Some(step), rest.strip_prefix("output.")?))
 }
 
-/// The proposing and the making step, if this is the path of a comparison in the need that actions imply.
+/// The proposing and the executing step, if this is the path of a comparison in the need that actions imply.
 pub fn split_need_path(path: &str) -> Option<(&str, &str)> {
     let (proposer, rest) = path.strip_prefix("steps.")?.split_once('.')?;
     Some((proposer, rest.strip_prefix("actions.")?))

@@ -49,12 +49,13 @@ impl Controls {
         let mut implied = BTreeMap::<_, Vec<&ActionRule>>::new();
         for bound in self.tools.actions() {
             for tier in bound.action.tiers() {
-                implied.entry((bound.made_in, tier.approval.as_str())).or_default().push(bound.action);
+                implied.entry((bound.executed_in, tier.approval.as_str())).or_default().push(bound.action);
             }
         }
         let mut gates = self.gates.clone();
-        for ((made_in, approval), rules) in implied {
-            let (gate, need) = (gates.entry(made_in.to_owned()).or_default(), implied_need(made_in, approval, &rules));
+        for ((executed_in, approval), rules) in implied {
+            let (gate, need) =
+                (gates.entry(executed_in.to_owned()).or_default(), implied_need(executed_in, approval, &rules));
             if !gate.contains(&need) {
                 gate.push(need);
             }
@@ -69,12 +70,12 @@ impl Controls {
 }
 
 /// The need that the actions of a step add to its gate. If only some runs have it, each of its comparisons names one proposing step.
-fn implied_need(made_in: &str, approval: &str, rules: &[&ActionRule]) -> Need {
+fn implied_need(executed_in: &str, approval: &str, rules: &[&ActionRule]) -> Need {
     let is_conditional =
         rules.iter().any(|rule| rule.has_own_route || rule.tier(approval).is_some_and(Tier::has_threshold));
     let proposers: BTreeSet<_> = rules.iter().filter(|_| is_conditional).flat_map(|rule| &rule.proposed_in).collect();
     let comparison = |proposer| Comparison {
-        path: format!("steps.{proposer}.actions.{made_in}"),
+        path: format!("steps.{proposer}.actions.{executed_in}"),
         relation: Relation::Equals,
         value: Value::Bool(true),
     };

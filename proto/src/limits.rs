@@ -184,10 +184,10 @@ pub enum Fate {
     /// The call can still begin, or a person can still say that it did not happen.
     Open,
     Counts,
-    NotMade,
+    NotExecuted,
 }
 
-/// A call that counts although it has no reservation, such as one that a person has made by hand.
+/// A call that counts although it has no reservation, such as one that a person has executed by hand.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LateUse {
     pub id: UseId,
@@ -227,14 +227,14 @@ pub struct LimitUse {
 
 /// An object that must be created in the backup's store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Announcement {
+pub struct IntentRecord {
     /// A hash of the call, or of the counter of a `once_for`. See also [`Self::in_step`].
     pub name: String,
     /// The objects with one name are numbered from 0. People have accepted those before this one.
     pub number: u32,
 }
 
-impl Announcement {
+impl IntentRecord {
     /// Lists a call among those of its step, so that another cluster finds it without knowing its arguments. `call` is the name of the
     /// call's own object.
     pub fn in_step(step: &str, call: &str) -> Self {
@@ -251,14 +251,14 @@ impl Announcement {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Needs {
     pub reservations: Vec<Reserve>,
-    pub announcements: Vec<Announcement>,
+    pub intent_records: Vec<IntentRecord>,
 }
 
 /// What the proposer of a call knows and has done. The default is that of a cluster without a backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Clearance {
-    /// Whether the cluster has a store for announcements.
-    pub announces: bool,
+    /// Whether the cluster has a store for intent records.
+    pub records_intents: bool,
     /// The time of a restore after which no owner has confirmed the counters of the process.
     pub restored_at: Option<Timestamp>,
     /// The shard refuses the call if it has other needs by now.
@@ -271,7 +271,7 @@ pub enum Obstacle {
     /// The limit with this name is used up. Only below feature level 6, where a call has one counter for each limit.
     Full(String, Full),
     /// Another cluster has created this object, at that time if it is readable.
-    Announced(Announcement, Option<Timestamp>),
+    ForeignIntent(IntentRecord, Option<Timestamp>),
     /// What does not answer, in words for people.
     Unreachable(String),
     /// This counter of a limit is used up.

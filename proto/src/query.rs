@@ -234,7 +234,7 @@ pub enum StuckList {
         since: Timestamp,
     },
     /// Tool calls that wait for a person, also in runs that have ended.
-    UnsettledCalls {
+    UnreconciledCalls {
         process: Option<String>,
     },
     /// All steps of a process that are ready for agents.

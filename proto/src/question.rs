@@ -100,7 +100,7 @@ pub enum EarlierEffect {
     Skipped {
         action: u32,
     },
-    /// A person has completed the step while the action was open. She may have made it by hand.
+    /// A person has completed the step while the action was open. She may have executed it by hand.
     Completed {
         action: u32,
         by: String,
@@ -178,7 +178,7 @@ pub enum DefinitionDoubt {
     NotCompared {},
 }
 
-/// A call that limits or announcements have stopped before it began.
+/// A call that limits or intent records have stopped before it began.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoppedCall {
     pub tool: String,
@@ -200,7 +200,8 @@ pub enum StopCause {
     /// `allowed_by` is the rule at the time of the question. An answer is judged by the present one.
     Limit { name: String, breach: Breach, allowed_by: Option<AllowedBy> },
     /// Another cluster has created this object. `once_for` names the limit whose value the object stands for.
-    Announcement { name: String, number: u32, at: Option<Timestamp>, once_for: Option<String> },
+    #[serde(rename = "Announcement")]
+    IntentRecord { name: String, number: u32, at: Option<Timestamp>, once_for: Option<String> },
 }
 
 /// Why a limit stops a call. Those who get the step of a restricted run learn nothing of other runs, so `run` and `used` are `None` then.
@@ -255,7 +256,7 @@ impl LimitUnit {
 }
 
 impl Question {
-    /// A call that both a limit and an announcement stop has two.
+    /// A call that both a limit and an intent record stop has two.
     pub fn kinds(&self) -> Vec<QuestionKind> {
         let kind = match self {
             Self::StoppedCall(stopped) => {
@@ -330,7 +331,7 @@ impl StopCause {
     fn kind(&self) -> QuestionKind {
         match self {
             Self::Limit { .. } => QuestionKind::Limit,
-            Self::Announcement { .. } => QuestionKind::Announcement,
+            Self::IntentRecord { .. } => QuestionKind::IntentRecord,
         }
     }
 }
@@ -351,7 +352,7 @@ named_values! {
         DoneCall = "done_call",
         CallsBeforeBlock = "calls_before_block",
         Limit = "limit",
-        Announcement = "announcement",
+        IntentRecord = "announcement",
         ChangedTool = "changed_tool",
         PassedOverAction = "passed_over_action",
         MissingResult = "missing_result",
@@ -372,7 +373,7 @@ named_values! {
         /// An operator returns many steps at once, without seeing each.
         ReturnSeveral = "returned_with_others",
         Skip = "skipped",
-        MadeByHand = "made_by_hand",
+        ExecutedByHand = "made_by_hand",
         Complete = "completed",
         Fail = "failed",
         Happened = "happened",
@@ -452,13 +453,13 @@ impl Offer {
     }
 
     /// Whether the agents go on to make calls after a return, without deciding on them anew.
-    pub fn return_makes_calls(&self) -> bool {
+    pub fn return_executes_calls(&self) -> bool {
         let kinds = [QuestionKind::EscalatedActions, QuestionKind::MissingResult, QuestionKind::ImpossibleAction];
         !self.checks_again && (self.shows_calls || kinds.into_iter().any(|kind| self.asks(kind)))
     }
 
     /// Whether a return makes a call that the server has stopped.
     pub fn has_stopped_call(&self) -> bool {
-        !self.checks_again && (self.asks(QuestionKind::Limit) || self.asks(QuestionKind::Announcement))
+        !self.checks_again && (self.asks(QuestionKind::Limit) || self.asks(QuestionKind::IntentRecord))
     }
 }

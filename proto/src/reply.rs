@@ -9,7 +9,7 @@ use crate::claims::Pauses;
 use crate::homes::LeavingIds;
 use crate::id::{FileId, RunId};
 use crate::request::RequestReply;
-use crate::tools::{CallOutcome, Settled};
+use crate::tools::{CallOutcome, Reconciled};
 
 /// The reply to an accepted command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,7 +60,7 @@ pub enum Reply {
     /// `CallEnded` with the recorded outcome, which a rule of success may have changed.
     OutcomeRecorded { outcome: CallOutcome, is_escalated: bool },
     /// The reply to a person who settles or frees a call.
-    CallSettled(Settled),
+    CallReconciled(Reconciled),
     /// The holder must not call the tool: the call is stored as this action, which the run may have made already.
     Proposed { action: u32, is_done: bool },
     /// The holder must not call the tool. Its claim has ended, and the step is paused.

@@ -33,10 +33,10 @@ pub struct RefusedRelease {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum KnownStore {
-    /// No announced call is made unless this store answers. `mark` is a random text among its announcements. A store without that
+    /// No announced call is made unless this store answers. `mark` is a random text among its intent records. A store without that
     /// text has lost them.
     Needed { mark: Option<String> },
-    /// Another store has a copy of its announcements.
+    /// Another store has a copy of its intent records.
     Moved,
     /// An operator has decided to go on without it.
     Waived,
@@ -106,7 +106,7 @@ impl History {
         }
     }
 
-    /// Whether a store that has the mark `found` has lost its announcements.
+    /// Whether a store that has the mark `found` has lost its intent records.
     pub fn is_emptied(&self, url: &str, found: Option<&String>) -> bool {
         self.mark(url).is_some_and(|mark| Some(mark) != found)
     }

@@ -39,7 +39,9 @@ impl ToolRules {
     pub fn actions(&self) -> impl Iterator<Item = BoundAction<'_>> {
         let rules =
             self.steps.iter().flat_map(|(step, tools)| tools.iter().map(move |(tool, rule)| (step, tool, rule)));
-        rules.filter_map(|(made_in, tool, rule)| Some(BoundAction { made_in, tool, rule, action: rule.action()? }))
+        rules.filter_map(|(executed_in, tool, rule)| {
+            Some(BoundAction { executed_in, tool, rule, action: rule.action()? })
+        })
     }
 
     pub fn limits(&self) -> impl Iterator<Item = (&String, &Limit, &ActionRule)> {
@@ -59,8 +61,8 @@ impl ToolRules {
         all.filter(|other| *other != approval).collect()
     }
 
-    pub fn makes_actions(&self, step: &str) -> bool {
-        self.actions().any(|bound| bound.made_in == step)
+    pub fn executes_actions(&self, step: &str) -> bool {
+        self.actions().any(|bound| bound.executed_in == step)
     }
 
     /// What the bindings say about a tool, in whichever step. `None` leaves it to the tool's own hint.
@@ -98,7 +100,7 @@ impl ToolRules {
 /// One rule of the section `actions`, with its place.
 #[derive(Clone, Copy)]
 pub struct BoundAction<'a> {
-    pub made_in: &'a str,
+    pub executed_in: &'a str,
     pub tool: &'a str,
     pub rule: &'a ToolRule,
     pub action: &'a ActionRule,
@@ -342,7 +344,8 @@ pub enum CallOutcome {
     Failed,
     Unknown,
     /// The request has not reached the tool.
-    NotMade,
+    #[view(rename = "not_made")]
+    NotExecuted,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -391,7 +394,7 @@ pub struct Try {
 
 /// What a person says about a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Settlement {
+pub struct Reconciliation {
     pub answer: CallAnswer,
     /// The reference of a call that happened, or else a reason.
     pub note: String,
@@ -409,9 +412,9 @@ pub enum CallAnswer {
     Skip,
 }
 
-/// What a [`Settlement`] has done.
+/// What a [`Reconciliation`] has done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Settled {
+pub enum Reconciled {
     /// The step stays where it is.
     Recorded,
     /// The step is back with the agents.

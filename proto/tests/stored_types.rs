@@ -35,7 +35,7 @@ const SOURCES: [&str; 13] = [
 const JSON_TYPES: [&str; 30] = [
     "NodeProgress(",
     "GroupProgress(",
-    "Answer(",
+    "IssuerRedirect(",
     "Offer(",
     "AddedToAction(",
     "Breach ",
@@ -107,6 +107,42 @@ const CHANGED_MESSAGES: [&str; 12] = [
     "QueryAnswer 17 Starters(",
     "QueryAnswer 18 Figures(",
     "QueryResponse(answers: Vec<QueryAnswer>",
+];
+/// Words of the releases' lines, and what the sources now have instead. postcard stores no names.
+const RENAMED: [(&str, &str); 17] = [
+    ("Action", "WriteAction"),
+    ("Announced", "ForeignIntent"),
+    ("Announcement", "IntentRecord"),
+    ("CallSettled", "CallReconciled"),
+    ("ListedOutcome", "KnownOutcome"),
+    ("MadeByHand", "ExecutedByHand"),
+    ("NotMade", "NotExecuted"),
+    ("SettleCall", "ReconcileCall"),
+    ("Settled", "Reconciled"),
+    ("Settlement", "Reconciliation"),
+    ("UnsettledCalls", "UnreconciledCalls"),
+    ("announcements", "intent_records"),
+    ("announces", "records_intents"),
+    ("is_unsettled", "is_unreconciled"),
+    ("made_in", "executed_in"),
+    ("settled", "reconciled"),
+    ("settlement", "reconciliation"),
+];
+/// The same for words with several meanings, and for the variants of JSON types, which must keep their stored name.
+const RENAMED_PARTS: [(&str, &str); 7] = [
+    ("Answer 0", "EvaluatorAnswer 0"),
+    ("Answer(state:", "IssuerRedirect(state:"),
+    ("Call(Box<Call>)", "Call(Box<ApiCall>)"),
+    ("Call(caller:", "ApiCall(caller:"),
+    ("Option<Vec<Answer>>", "Option<Vec<EvaluatorAnswer>>"),
+    (
+        "at: Option<Timestamp>, once_for: Option<String>)",
+        r#"at: Option<Timestamp>, once_for: Option<String>)#[serde(rename="Announcement")]"#,
+    ),
+    (
+        "Waiver 01 IntentRecord(name: String, number: u32)",
+        r#"Waiver 01 IntentRecord(name: String, number: u32)#[serde(rename="Announcement")]"#,
+    ),
 ];
 /// JSON that is only read: the answers of an issuer, and a view.
 const ONLY_READ: [&str; 3] = ["Endpoints(", "Tokens(", "OpenRun("];
@@ -193,7 +229,21 @@ fn describe_all(path: &Path) -> BTreeSet<String> {
 }
 
 fn lines(path: &Path) -> BTreeSet<String> {
-    read(path).lines().map(without_neutral_attributes).collect()
+    read(path).lines().map(|line| with_present_names(&without_neutral_attributes(line))).collect()
+}
+
+fn with_present_names(line: &str) -> String {
+    let is_separator = |c: char| !c.is_alphanumeric() && c != '_';
+    let words = line.split_inclusive(is_separator).map(|part| {
+        let word = part.trim_end_matches(is_separator);
+        RENAMED.iter().find(|(old, _)| *old == word).map_or_else(|| part.to_owned(), |(_, new)| part.replace(word, new))
+    });
+    // A part begins a word.
+    let mut line = format!(" {}", words.collect::<String>());
+    for (old, new) in RENAMED_PARTS {
+        line = line.replace(&format!(" {old}"), &format!(" {new}"));
+    }
+    line.trim_start().to_owned()
 }
 
 fn only_in(lines: &BTreeSet<String>, others: &BTreeSet<String>) -> String {

@@ -5,7 +5,7 @@ use std::fmt::{self, Debug, Write};
 use quorate_proto::catalog::{CatalogCommand, NodeCommand};
 use quorate_proto::counters::CounterCommand;
 use quorate_proto::homes::HomesCommand;
-use quorate_proto::shard::{Action, ShardCommand};
+use quorate_proto::shard::{ShardCommand, WriteAction};
 use quorate_proto::{Code, Command, Entry, RequestCommand};
 use quorate_service::api::{extension_tools, tools};
 use serde::de::DeserializeOwned;
@@ -97,7 +97,7 @@ pub fn expected() -> Vec<(&'static str, Vec<String>)> {
         ("tool", tools().iter().chain(extension_tools()).map(|tool| tool.name.to_owned()).collect()),
         ("error code", variants::<Code>()),
         ("shard command", variants::<ShardCommand>()),
-        ("write", variants::<Action>()),
+        ("write", variants::<WriteAction>()),
         ("request command", variants::<RequestCommand>()),
         ("homes command", variants::<HomesCommand>()),
         ("counter command", variants::<CounterCommand>()),

@@ -4,7 +4,7 @@
 pub enum Question {
     /// A limit is full, cannot judge the action, or may lack calls after a restore.
     Limit,
-    Announcement,
+    IntentRecord,
     ChangedTool,
     /// The action could repeat an earlier effect.
     PassedOver,
@@ -19,10 +19,10 @@ pub enum Question {
     RestoredCall,
 }
 
-/// Each question with a part of the first line of its note. A note about a limit and an announcement counts as one about the limit.
+/// Each question with a part of the first line of its note. A note about a limit and an intent record counts as one about the limit.
 const WORDS: [(Question, &str); 12] = [
     (Question::Limit, "the limit "),
-    (Question::Announcement, "another cluster"),
+    (Question::IntentRecord, "another cluster"),
     (Question::ChangedTool, "has changed since"),
     (Question::ChangedTool, "another destination"),
     (Question::PassedOver, "could repeat an earlier call"),

@@ -210,7 +210,7 @@ fn succession(setup: &Setup, mut dice: Dice) -> Setup {
         replication_factor: nodes,
         has_backup: true,
         remove_after: None,
-        // Both outlast an announcement in a slow store.
+        // Both outlast an intent record in a slow store.
         lease_ms: 20_000,
         patience_ms: 15_000,
         ..for_payments(setup)

@@ -40,7 +40,7 @@ states![
     /// A person completes a step that a limit has stopped.
     CompletedByHand,
     /// A person records that she has made a stopped action herself.
-    MadeByHand,
+    ExecutedByHand,
     /// A call "did not happen", its run has ended, and then it turns out to be done.
     CorrectedAfterEnd,
     FullLimit,
@@ -56,7 +56,7 @@ states![
     ConfirmedRun,
     /// See [`Question::RestoredCall`].
     RestoredCall,
-    AnnouncedElsewhere,
+    IntentElsewhere,
     /// A limit may lack calls.
     LimitAfterRestore,
     TwoTiers,
@@ -97,7 +97,7 @@ pub fn observe_row(row: &JournalRow) {
             Event::Confirmed { .. } => Some(RareState::ConfirmedRun),
             Event::Tool { event, .. } => match &**event {
                 ToolEvent::Begun { rule: Some(rule), .. } => {
-                    rule.get("announcedAt").map(|_| RareState::AnnouncedElsewhere)
+                    rule.get("announcedAt").map(|_| RareState::IntentElsewhere)
                 }
                 ToolEvent::Amended(amendment) if amendment.old_actions().count() > 1 => {
                     Some(RareState::AmendedDependant)
@@ -105,7 +105,7 @@ pub fn observe_row(row: &JournalRow) {
                 ToolEvent::Amended(amendment) if amendment.correction.is_some() => Some(RareState::CorrectedAction),
                 ToolEvent::Amended(_) => Some(RareState::LeftOutAction),
                 ToolEvent::Skipped { .. } => Some(RareState::SkippedAction),
-                ToolEvent::MadeByHand { .. } => Some(RareState::MadeByHand),
+                ToolEvent::ExecutedByHand { .. } => Some(RareState::ExecutedByHand),
                 _ => None,
             },
             _ => None,
@@ -117,7 +117,7 @@ pub fn observe_row(row: &JournalRow) {
 fn of_note(note: &str) -> Option<RareState> {
     // A note about a limit can say this, too.
     if note.contains("Another cluster") {
-        reach(RareState::AnnouncedElsewhere);
+        reach(RareState::IntentElsewhere);
     }
     match Question::of_note(note)? {
         Question::Limit if note.contains("may lack calls") => Some(RareState::LimitAfterRestore),
@@ -128,7 +128,7 @@ fn of_note(note: &str) -> Option<RareState> {
         Question::FailedCall => Some(RareState::FailedAction),
         Question::BlockedAfterCall => Some(RareState::BlockedAfterCall),
         Question::RestoredCall => Some(RareState::RestoredCall),
-        Question::Announcement | Question::UnknownCall | Question::RestoredRun => None,
+        Question::IntentRecord | Question::UnknownCall | Question::RestoredRun => None,
     }
 }
 
@@ -188,11 +188,13 @@ impl Past {
                     reach(RareState::AllowedAboveLimit);
                 }
             }
-            ToolEvent::Skipped { .. } | ToolEvent::MadeByHand { .. } => _ = self.limited.remove(&step),
-            ToolEvent::Settled { number, settlement, .. } if settlement.answer == CallAnswer::NotHappened => {
+            ToolEvent::Skipped { .. } | ToolEvent::ExecutedByHand { .. } => _ = self.limited.remove(&step),
+            ToolEvent::Reconciled { number, reconciliation, .. }
+                if reconciliation.answer == CallAnswer::NotHappened =>
+            {
                 self.is_denied.entry((step, *number)).and_modify(|is_denied| *is_denied = true);
             }
-            ToolEvent::Settled { number, settlement, .. } if settlement.answer == CallAnswer::Happened => {
+            ToolEvent::Reconciled { number, reconciliation, .. } if reconciliation.answer == CallAnswer::Happened => {
                 self.learn_is_done(step, *number);
             }
             ToolEvent::Ended { number, result, .. } if result.outcome == CallOutcome::Done => {

@@ -9,7 +9,7 @@
 //! If that call never took effect, it frees the id and starts over.
 
 use quorate_proto::homes::{HomesCommand, MovedId};
-use quorate_proto::shard::{Action, ShardCommand, Write};
+use quorate_proto::shard::{ShardCommand, Write, WriteAction};
 use quorate_proto::{
     Attempt, Code, Evaluation, IdHolder, Outcome, Refusal, Reply, RequestCommand, RequestIdStatus, RequestReply,
     Reservation, RunRevision,
@@ -199,14 +199,14 @@ impl Coordinator {
 
     /// An upload takes effect only in the home of its id, since the row of a file names no reservation that retention could release.
     fn is_upload(&self) -> bool {
-        matches!(self.write.action, Action::Upload { .. })
+        matches!(self.write.action, WriteAction::Upload { .. })
     }
 
     /// Whether a business key determines the target, so that the write cannot take effect in the shard of an earlier try.
     fn follows_key(&self) -> bool {
         let action = &self.write.action;
-        matches!(action, Action::SendEventByKey { .. })
-            || matches!(action, Action::StartBound(start) if start.key.is_some())
+        matches!(action, WriteAction::SendEventByKey { .. })
+            || matches!(action, WriteAction::StartBound(start) if start.key.is_some())
     }
 
     fn first_step(&self) -> Step {

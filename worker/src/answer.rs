@@ -72,7 +72,7 @@ impl Failure {
 /// The server reports missing parts, all at once.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Answer {
+pub struct StepResult {
     pub output: Map<String, Value>,
     pub summary: String,
     pub next: Option<String>,
@@ -86,7 +86,7 @@ pub struct Answer {
     _usage: Option<Map<String, Value>>,
 }
 
-impl Answer {
+impl StepResult {
     pub fn with_summary(summary: String) -> Self {
         Self { summary, ..Self::default() }
     }

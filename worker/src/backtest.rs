@@ -11,7 +11,7 @@ use prometheus_client::metrics::counter::Counter;
 use sha2::{Digest, Sha256};
 use tokio::time::{sleep, timeout};
 
-use crate::answer::{Answer, Crash, Failure};
+use crate::answer::{Crash, Failure, StepResult};
 use crate::args::{ModelArgs, duration};
 use crate::child::Children;
 use crate::executor::Executor;
@@ -184,7 +184,7 @@ impl Tester {
     }
 }
 
-async fn submit(mut answer: Answer, task: &Task, replay: &dyn Replay) -> Result<String, Failure> {
+async fn submit(mut answer: StepResult, task: &Task, replay: &dyn Replay) -> Result<String, Failure> {
     answer.drop_empty_files(&task.folder, &task.step()).await?;
     let mut names = Vec::new();
     for file in &answer.files {

@@ -10,7 +10,7 @@ use serde_json::json;
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep};
 
-use crate::answer::{Answer, Failure, File};
+use crate::answer::{Failure, File, StepResult};
 use crate::exact;
 use crate::lease::{Lease, SLOW_CALL_TIMEOUT};
 use crate::log::log;
@@ -58,7 +58,7 @@ impl<'a> Delivery<'a> {
     }
 
     /// Returns what has become of the step.
-    pub async fn submit(&mut self, mut answer: Answer, task: &Task) -> Result<&'static str, Failure> {
+    pub async fn submit(&mut self, mut answer: StepResult, task: &Task) -> Result<&'static str, Failure> {
         answer.drop_empty_files(&task.folder, &task.step()).await?;
         let limit = self.worker.description.max_run_data_bytes();
         if exact::to_string(&answer.output).len() as u64 > limit {

@@ -5,14 +5,14 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use crate::agentd::Agentd;
-use crate::answer::{Answer, Failure};
+use crate::answer::{Failure, StepResult};
 use crate::child::Children;
 use crate::model::Conversation;
 use crate::script::Script;
 use crate::task::{Task, Usage};
 use crate::tools::{Caller, Rules};
 use crate::worker::Worker;
-use crate::{exact, making};
+use crate::{exact, executing};
 
 const NO_AGENT: &str = "The step needs output, evidence or a route, but its worker has no model and no script.\n\
     Its actions are made. Complete it, or return it to a worker that has one.";
@@ -43,8 +43,8 @@ impl<'a> Executor<'a> {
             extensions.remove(Extensions::RECEIPT);
         }
         let model = worker.model.as_ref().map(|model| Self::Model(Box::new(Conversation::new(model))));
-        let makes_actions = worker.args.model.mcp_config.is_some() && Rules::of(task).make_actions();
-        model.or(worker.script.as_ref().map(Self::Script)).or(makes_actions.then_some(Self::OnlyActions))
+        let executes_actions = worker.args.model.mcp_config.is_some() && Rules::of(task).execute_actions();
+        model.or(worker.script.as_ref().map(Self::Script)).or(executes_actions.then_some(Self::OnlyActions))
     }
 
     /// Leaves the text of the result in `result`, also if it is invalid.
@@ -54,10 +54,10 @@ impl<'a> Executor<'a> {
         children: &Children,
         caller: &Caller<'_>,
         result: &mut String,
-    ) -> Result<Answer, Failure> {
-        if caller.rules.make_actions()
+    ) -> Result<StepResult, Failure> {
+        if caller.rules.execute_actions()
             && task.actions.is_none()
-            && let Some(answer) = Box::pin(self.make_actions(task, children, caller)).await?
+            && let Some(answer) = Box::pin(self.execute_actions(task, children, caller)).await?
         {
             return Ok(answer);
         }
@@ -70,13 +70,13 @@ impl<'a> Executor<'a> {
     }
 
     /// Returns the answer, unless the script, the model or the workflow has to go on.
-    async fn make_actions(
+    async fn execute_actions(
         &self,
         task: &mut Task,
         children: &Children,
         caller: &Caller<'_>,
-    ) -> Result<Option<Answer>, Failure> {
-        match making::make_all(caller, children).await? {
+    ) -> Result<Option<StepResult>, Failure> {
+        match executing::execute_all(caller, children).await? {
             // It has `quorate actions make`.
             Some(_) if matches!(self, Self::Script(_)) => return Ok(None),
             Some(tool) => {
@@ -88,8 +88,8 @@ impl<'a> Executor<'a> {
             None => (),
         }
         let actions = caller.list_actions().await?;
-        if !making::needs_agent(task) {
-            return Ok(Some(making::answer(task, &actions)));
+        if !executing::needs_agent(task) {
+            return Ok(Some(executing::answer(task, &actions)));
         }
         task.actions = RawValue::from_string(exact::to_string(&actions)).ok();
         Ok(None)

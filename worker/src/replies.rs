@@ -19,8 +19,8 @@ pub fn error(text: impl Into<String>) -> CallToolResult {
     CallToolResult::error(vec![ContentBlock::text(text.into())])
 }
 
-/// Returns the error for a call that was not made. `reason` is a sentence.
-pub fn not_made(reason: &str) -> CallToolResult {
+/// Returns the error for a call that was not executed. `reason` is a sentence.
+pub fn not_executed(reason: &str) -> CallToolResult {
     error(format!("The call was not executed. {reason}"))
 }
 
@@ -74,7 +74,7 @@ pub fn of_result(result: CallResult) -> CallToolResult {
 
 pub fn of_called(called: CallReply) -> CallToolResult {
     let is_error = match called {
-        CallReply::Made(result) => return of_result(result),
+        CallReply::Executed(result) => return of_result(result),
         CallReply::Refused(reason) => return error(reason),
         CallReply::Recorded(ref recorded) => recorded.result.outcome != Outcome::Done,
         CallReply::Proposed(_) | CallReply::Replayed(_) => false,

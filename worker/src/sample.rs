@@ -15,7 +15,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use crate::answer::{Answer, Failure, needs_evidence};
+use crate::answer::{Failure, StepResult, needs_evidence};
 use crate::args::Args;
 use crate::child::Children;
 use crate::dispatch::StopSignals;
@@ -149,7 +149,7 @@ fn declared(step: &Value) -> anyhow::Result<Document> {
     }
 }
 
-async fn check(mut answer: Answer, task: &Task) -> Result<(), Failure> {
+async fn check(mut answer: StepResult, task: &Task) -> Result<(), Failure> {
     let (step, mut issues) = (&task.step(), IssueList::default());
     answer.drop_empty_files(&task.folder, step).await?;
     for file in &answer.files {

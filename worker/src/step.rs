@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::agentd::Agentd;
-use crate::answer::{Answer, Failure};
+use crate::answer::{Failure, StepResult};
 use crate::child::Children;
 use crate::delivery::{Delivery, NextStep};
 use crate::earlier;
@@ -258,7 +258,7 @@ impl Step<'_> {
         }
     }
 
-    async fn work(&mut self, turn: StartPermit) -> Result<Answer, Failure> {
+    async fn work(&mut self, turn: StartPermit) -> Result<StepResult, Failure> {
         self.result.clear();
         let no_folder =
             |error: &std::io::Error| Failure::Broken(format!("The worker cannot use its --work-dir: {error}"));

@@ -75,7 +75,7 @@ fn first_cells(calls: &CallPage, call: &ListedCall) -> [String; FIRST_COLUMNS.le
         csv_cell(calls.name(&call.requester)),
         csv_cell(&calls.approvers(call)),
         call.same_person.to_string(),
-        csv_cell(calls.name(call.settled_by.as_deref().unwrap_or_default())),
+        csv_cell(calls.name(call.reconciled_by.as_deref().unwrap_or_default())),
         text(&call.result),
         text(&call.reason),
         csv_cell(call.arguments.get()),

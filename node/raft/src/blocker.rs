@@ -24,7 +24,7 @@ pub enum BlockReason {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BlockedWork {
     Nothing,
-    AnnouncedCalls,
+    CallsWithIntent,
     /// All that acts on other systems.
     Effects,
     Writes,
@@ -84,7 +84,7 @@ impl BlockReason {
             Self::Replaced => BlockedWork::Writes,
             Self::Held | Self::Unconfirmed => BlockedWork::Effects,
             Self::StoreEmptied | Self::StoreFails | Self::NoCreateOnly | Self::EarlierStore => {
-                BlockedWork::AnnouncedCalls
+                BlockedWork::CallsWithIntent
             }
             Self::StoreWaived => BlockedWork::Nothing,
         }
@@ -92,7 +92,7 @@ impl BlockReason {
 
     /// Whether `quorate cluster wait` waits for its end. Nodes join a held cluster before its release, and a store can lack
     /// create-only writes on purpose.
-    pub fn unsettles(self) -> bool {
+    pub fn unreconciles(self) -> bool {
         match self {
             Self::Replaced | Self::Unconfirmed | Self::StoreEmptied | Self::StoreFails | Self::EarlierStore => true,
             Self::Held | Self::NoCreateOnly | Self::StoreWaived => false,
@@ -129,7 +129,7 @@ impl BlockedWork {
     pub fn text(self) -> &'static str {
         match self {
             Self::Nothing => "Nothing waits",
-            Self::AnnouncedCalls => "Actions and other calls that need an intent record wait",
+            Self::CallsWithIntent => "Actions and other calls that need an intent record wait",
             Self::Effects => "Schedules, messages, receipts, deletion and steps with writing tools wait",
             Self::Writes => "All writes are refused",
         }

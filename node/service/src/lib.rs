@@ -4,10 +4,10 @@
 #[cfg(test)]
 extern crate self as quorate_service;
 
-pub mod announce;
 pub mod api;
 pub mod backup;
 pub mod evaluator;
+pub mod intents;
 pub mod jobs;
 pub mod node;
 pub mod operations;

@@ -105,7 +105,7 @@ impl Backup {
         match self.command {
             BackupCommand::Status(connection) => connection.open()?.run(routes::ShowBackup {}, print_status).await,
             BackupCommand::Now { connection, wait } => now(&connection.open()?, Duration::from_secs(wait)).await,
-            BackupCommand::Move { connection, from } => stores::move_announcements(&connection.open()?, &from).await,
+            BackupCommand::Move { connection, from } => stores::move_intent_records(&connection.open()?, &from).await,
             BackupCommand::Waive { connection, url, yes } => stores::waive(&connection.open()?, &url, yes).await,
             BackupCommand::List(source) => {
                 print_clusters(&source.clusters(&source.file.read()?).await?);

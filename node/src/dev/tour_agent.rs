@@ -124,7 +124,7 @@ impl ReadyStep {
 
     async fn pay(&self, mcp: &Mcp, claim: &Value) -> anyhow::Result<()> {
         let AsView::<Option<Extensions>>(extensions) = view::read(&claim[ClaimAnswer::EXTENSIONS])?;
-        for open in extensions.and_then(|extensions| extensions.tools?.actions?.make).unwrap_or_default() {
+        for open in extensions.and_then(|extensions| extensions.tools?.actions?.execute).unwrap_or_default() {
             let action = json!({ "token": claim[ClaimAnswer::TOKEN], "action": open.action });
             let begun = self.call(mcp, "quorate_begin_action", action).await?;
             self.end_call(mcp, claim, &begun).await?;

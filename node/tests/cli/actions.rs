@@ -82,7 +82,7 @@ impl Payout {
         view["workItems"][0]["id"].as_str().unwrap().to_owned()
     }
 
-    async fn make(&self, claim: &Value, action: u32, outcome: &str) {
+    async fn execute(&self, claim: &Value, action: u32, outcome: &str) {
         let begun = self.call("quorate_begin_action", json!({ "token": claim, "action": action })).await;
         let end = json!({ "token": claim, "call": begun["data"]["call"], "outcome": outcome });
         assert_eq!(self.call("quorate_end_call", end).await["ok"], true, "{begun}");
@@ -185,17 +185,17 @@ async fn the_story_tells_what_became_of_each_action_in_few_lines() {
     dev.says("fin", &format!("work decide {} approved --yes", payout.submit(&claim).await), "Sent.");
     let claim = payout.claim("pay").await;
     for action in 1..=20 {
-        payout.make(&claim, action, "done").await;
+        payout.execute(&claim, action, "done").await;
     }
-    payout.make(&claim, 21, "failed").await;
+    payout.execute(&claim, 21, "failed").await;
     dev.says("ops", "runs stuck", "bank/pay, call 21 (failed)");
     dev.says("ops", "runs calls", "RUN STEP CALL skip");
     dev.says("ops", &format!("runs settle-call {run} pay 20 skip --yes"), "has reported that this call happened");
     dev.says("ops", &format!("runs settle-call {run} pay 21 skip --yes"), "The agents go on");
     dev.says("ops", &format!("runs calls {run}"), "It is skipped, and is not retried.");
     let claim = payout.claim("pay").await;
-    payout.make(&claim, 22, "done").await;
-    payout.make(&claim, 23, "unknown").await;
+    payout.execute(&claim, 22, "done").await;
+    payout.execute(&claim, 23, "unknown").await;
     dev.says("ops", &format!("runs cancel {run} --reason r --yes"), "cancelled");
 
     let ops = Browser::sign_in(&dev.json, "ops@example.com").await;
@@ -238,10 +238,10 @@ async fn a_lost_claim_between_two_actions_is_no_second_effect() {
         payout.propose(&claim, json!({ "amount": amount })).await;
     }
     dev.says("fin", &format!("work decide {} approved --yes", payout.submit(&claim).await), "Sent.");
-    payout.make(&payout.claim("pay").await, 1, "done").await;
+    payout.execute(&payout.claim("pay").await, 1, "done").await;
     dev.says("ops", &format!("runs end-claim {run} pay --reason r --yes"), "pay");
     let claim = payout.claim("pay").await;
-    payout.make(&claim, 2, "done").await;
+    payout.execute(&claim, 2, "done").await;
     payout.call("submit", json!({ "token": claim, "output": {}, "summary": "s" })).await;
     let story = dev.says("ops", &format!("runs show {run}"), "ended as paid");
     assert!(!story.contains("twice") && !story.contains("Not executed"), "{story}");
@@ -293,7 +293,7 @@ async fn commands_say_that_a_return_overrides_a_limit() {
     let said = dev.says("ops", &format!("work decide {item} returned --note Yes --yes"), "executes this call anyway");
     assert!(said.contains("this action adds €48.00") && said.contains("Payment (amount): €48.00"), "{said}");
 
-    payout.make(&payout.claim("pay").await, 1, "done").await;
+    payout.execute(&payout.claim("pay").await, 1, "done").await;
     let (_, report, error) = run(&["audit", "verify", &payout.audit_log().await]);
     let overrides = report.split_once("Allowed despite a limit or a restore: 1 call");
     assert!(overrides.is_some_and(|(_, table)| table.contains("ops@example.com")), "{report}{error}");
@@ -322,7 +322,7 @@ async fn a_command_skips_a_stopped_action_and_the_log_says_why() {
     let stale = http("POST", &url, token(&dev.json, "ops@example.com"), r#"{"snapshot":"old","note":"n"}"#).await;
     assert_eq!(stale.0, 409, "{stale:?}");
     dev.says("ops", &format!("work decide {item} skipped --note Duplicate --yes"), "Sent.");
-    payout.make(&payout.claim("pay").await, 2, "done").await;
+    payout.execute(&payout.claim("pay").await, 2, "done").await;
     let log = std::fs::read_to_string(payout.audit_log().await).unwrap();
     assert!(log.contains("action_skipped") && log.contains("Action 1, of bank/pay. Duplicate"), "{log}");
 }
@@ -340,7 +340,7 @@ async fn a_command_records_an_action_as_made_by_hand() {
     }
     dev.says("fin", &format!("work decide {} approved --yes", payout.submit(&claim).await), "Sent.");
     let claim = payout.claim("pay").await;
-    payout.make(&claim, 1, "done").await;
+    payout.execute(&claim, 1, "done").await;
     payout.call("quorate_begin_action", json!({ "token": claim, "action": 2 })).await;
     let view = payout.json("ops", &format!("runs show {}", payout.run));
     let item = view["workItems"][0]["id"].as_str().unwrap();
@@ -370,7 +370,7 @@ async fn the_log_shows_a_requester_who_has_accepted_a_changed_tool() {
     let view = payout.json("ops", &format!("runs show {}", payout.run));
     let decide = format!("work decide {} returned --note Fine --yes", view["workItems"][0]["id"].as_str().unwrap());
     payout.dev.says("ops", &decide, "This is about these calls:");
-    payout.make(&payout.claim("pay").await, 1, "done").await;
+    payout.execute(&payout.claim("pay").await, 1, "done").await;
     payout.assert_self_approval_outlasts_erasure().await;
 }
 
@@ -384,7 +384,7 @@ async fn an_erasure_does_not_hide_that_a_person_approved_her_own_payment() {
     let claim = payout.claim("assess").await;
     payout.propose(&claim, json!({ "amount": 4800 })).await;
     payout.dev.says("fin", &format!("work decide {} approved --yes", payout.submit(&claim).await), "Sent.");
-    payout.make(&payout.claim("pay").await, 1, "done").await;
+    payout.execute(&payout.claim("pay").await, 1, "done").await;
     payout.assert_self_approval_outlasts_erasure().await;
 }
 
@@ -430,7 +430,7 @@ async fn the_log_of_a_server_tells_reconcile_which_argument_has_cents() {
     let claim = payout.claim("assess").await;
     payout.propose(&claim, json!({ "cents": 4800, "reference": "INV-4711" })).await;
     payout.dev.says("fin", &format!("work decide {} approved --yes", payout.submit(&claim).await), "Sent.");
-    payout.make(&payout.claim("pay").await, 1, "done").await;
+    payout.execute(&payout.claim("pay").await, 1, "done").await;
     let log = payout.audit_log().await;
     let now = quorate_env::clock::system_time().to_string();
     let (today, _) = now.split_once('T').unwrap();

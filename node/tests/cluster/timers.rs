@@ -13,7 +13,7 @@ use quorate::groups::Groups;
 use quorate::memory::MemoryGroups;
 use quorate::raft::{Options, RaftGroups};
 use quorate::timers::{self, fire_due_timers};
-use quorate_proto::shard::{Action, InstallVersion, ShardCommand, Write, WriteContext};
+use quorate_proto::shard::{InstallVersion, ShardCommand, Write, WriteAction, WriteContext};
 use quorate_proto::{Attempt, Caller, CallerKind, Capacity, Command, GroupId, RequestIdStatus, RunId, ShardedId};
 use quorate_statemachine::shard::read::run_summary;
 
@@ -65,7 +65,7 @@ async fn begin(groups: &dyn Groups, first: Span) -> RunId {
             capacity: Capacity::Free,
         },
         evaluation: None,
-        action: Action::StartRun { run, process, version: 1, inputs, test: false },
+        action: WriteAction::StartRun { run, process, version: 1, inputs, test: false },
     };
     let id_status = RequestIdStatus::AtHome(Attempt { home: 0, number: 1 });
     groups

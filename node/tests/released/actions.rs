@@ -1,4 +1,4 @@
-//! The actions, limits, pauses and held calls of a release are still in force. The samples have them since feature level 5.
+//! The actions, limits, pauses and pending calls of a release are still in force. The samples have them since feature level 5.
 
 use serde_json::{Value, json};
 
@@ -138,7 +138,7 @@ async fn pending_call_is_made(client: &Client, held: &Value) {
     let has_definition = claim.pointer("/extensions/tools/actions/definitions/post~1send").is_some();
     let prefix = if has_definition { "same:" } else { "" };
     let request = json!({ "token": token, "action": 1, "schema": format!("{prefix}{}", text(&held["schema"])) });
-    assert_eq!(payouts::make_once(client, "gateway", &request).await, held["arguments"]);
+    assert_eq!(payouts::execute_once(client, "gateway", &request).await, held["arguments"]);
     let work =
         json!({ "token": token, "output": {}, "summary": "Sent.", "next": "done", "reason": "It has happened." });
     write(client, "gateway", "submit", work).await;

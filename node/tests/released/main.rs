@@ -237,7 +237,7 @@ async fn finish_years_later(sample: &Sample, mut cluster: Cluster, services: &Se
 
 /// The backup of one node is plain, that of three is encrypted.
 async fn is_restored_from_its_backup(sample: &mut Sample) {
-    stores::remove_announcements(sample);
+    stores::remove_intent_records(sample);
     restore(sample);
     continues_where_it_stopped(sample).await;
 }

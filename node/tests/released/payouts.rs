@@ -70,14 +70,14 @@ pub async fn start_and_propose(client: &Client, process: &str, arguments: Value)
 
 /// Makes the open actions of the step `pay`, and submits it. None can begin twice. Returns their numbers.
 pub async fn pay(client: &Client, run: &Value, schema: &str) -> Vec<Value> {
-    let (claim, mut made) = (claim(client, run, "pay").await, Vec::new());
+    let (claim, mut executed) = (claim(client, run, "pay").await, Vec::new());
     for open in list(&claim["extensions"]["tools"]["actions"]["make"]) {
-        make_once(client, "agent", &json!({ "token": claim["token"], "action": open["action"], "schema": schema }))
+        execute_once(client, "agent", &json!({ "token": claim["token"], "action": open["action"], "schema": schema }))
             .await;
-        made.push(open["action"].clone());
+        executed.push(open["action"].clone());
     }
     submit(client, &json!("pay"), &claim["token"]).await;
-    made
+    executed
 }
 
 /// An agent tries the first action, and a person gets the step instead.
@@ -89,7 +89,7 @@ pub async fn assert_call_is_stopped(client: &Client, run: &Value) {
 }
 
 /// `request` has the arguments of `quorate_begin_action`. Returns those of the call.
-pub async fn make_once(client: &Client, agent: &str, request: &Value) -> Value {
+pub async fn execute_once(client: &Client, agent: &str, request: &Value) -> Value {
     let mut begun = write(client, agent, "quorate_begin_action", request.clone()).await;
     assert!(begun["call"].is_number(), "{begun}");
     let end = json!({ "token": request["token"], "call": begun["call"], "outcome": "done" });

@@ -53,7 +53,7 @@ async fn pay_only_action(client: &Client, run: &Value) -> Value {
     let claim = payouts::claim(client, run, "pay").await;
     let [open] = list(&claim["extensions"]["tools"]["actions"]["make"]) else { panic!("not one action: {claim}") };
     let request = json!({ "token": claim["token"], "action": open["action"], "schema": SCHEMA });
-    let arguments = payouts::make_once(client, "agent", &request).await;
+    let arguments = payouts::execute_once(client, "agent", &request).await;
     submit(client, &json!("pay"), &claim["token"]).await;
     assert_eq!(arguments["pin"], SECRET_ARGUMENT);
     for path in ["actions", "record"] {

@@ -46,7 +46,7 @@ async fn answer(client: &Client, question: &Value) -> &'static [&'static str] {
             &["done"]
         }
         "failed_action" | "announced_call" => {
-            // The first call of `announced_call` was not made.
+            // The first call of `announced_call` was not executed.
             settle(client, run, if kind == "failed_action" { 1 } else { 2 }, "not_happened").await;
             assert_eq!(pay(client, run, SCHEMA).await, [1]);
             &["done"]
@@ -154,7 +154,7 @@ async fn allow_other_destination(client: &Client, run: &Value) -> &'static [&'st
     let token = &payouts::claim(client, run, "pay").await["token"];
     let schema = format!("same:{SCHEMA}");
     let request = json!({ "token": token, "action": 1, "schema": schema, "destination": OTHER_DESTINATION });
-    payouts::make_once(client, "agent", &request).await;
+    payouts::execute_once(client, "agent", &request).await;
     submit(client, &json!("pay"), token).await;
     &["done"]
 }

@@ -1,4 +1,4 @@
-//! Since 0.5.0, a cluster remembers the store of its backup. A restore reads the announcements of calls in it.
+//! Since 0.5.0, a cluster remembers the store of its backup. A restore reads the intent records of calls in it.
 
 use serde_json::{Value, json};
 
@@ -44,7 +44,7 @@ pub async fn take_over(sample: &Sample, operator: &Client) {
 }
 
 /// A restore would replace the recorded question of each stopped call, as [`a_restore_finds_the_announcements`] shows.
-pub fn remove_announcements(sample: &Sample) {
+pub fn remove_intent_records(sample: &Sample) {
     if sample.recording.get("actions").is_some() {
         for folder in paths_in(&sample.path("backup/calls")).iter().filter(|path| path.is_dir()) {
             std::fs::remove_dir_all(folder).unwrap();
@@ -67,7 +67,7 @@ async fn release_0fa0bb6() {
     a_restore_finds_the_announcements(&mut Sample::unpack("0fa0bb6", "one-node")).await;
 }
 
-/// The release has announced a call before a limit stopped it. A restored cluster cannot know that the call was not made later.
+/// The release has announced a call before a limit stopped it. A restored cluster cannot know that the call was not executed later.
 async fn a_restore_finds_the_announcements(sample: &mut Sample) {
     restore(sample);
     let data = sample.path("data");

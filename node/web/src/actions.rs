@@ -8,7 +8,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 use askama::Template;
-use quorate_model::view::allowed::{Allowed, Call, Sums};
+use quorate_model::view::allowed::{Allowed, AllowedCall, Sums};
 use quorate_model::view::shown::FormatWithNames;
 use quorate_model::view::{Actions, Locale};
 use quorate_proto::actions::ActionsOf;
@@ -63,8 +63,13 @@ impl CallList {
         Ok(Self::new(Allowed::of_run(&actions, &FormatWithNames(&visitor.clock, &|id| names.of(id)))))
     }
 
-    fn all_calls(&self) -> impl Iterator<Item = &Call> {
-        self.allowed.calls.iter().chain(&self.allowed.left_out).chain(&self.allowed.removed).chain(&self.allowed.made)
+    fn all_calls(&self) -> impl Iterator<Item = &AllowedCall> {
+        self.allowed
+            .calls
+            .iter()
+            .chain(&self.allowed.left_out)
+            .chain(&self.allowed.removed)
+            .chain(&self.allowed.executed)
     }
 
     /// Counts the rows: one for each call and each argument.
@@ -107,8 +112,8 @@ impl CallList {
 
     /// The calls that approving does not make, each group with its heading.
     fn past(&self) -> Vec<(&'static str, CallTable<'_>)> {
-        let Allowed { left_out, removed, made, .. } = &self.allowed;
-        [("Left out", left_out), ("No longer proposed", removed), ("Earlier in this run", made)]
+        let Allowed { left_out, removed, executed, .. } = &self.allowed;
+        [("Left out", left_out), ("No longer proposed", removed), ("Earlier in this run", executed)]
             .into_iter()
             .filter(|(_, calls)| !calls.is_empty())
             .map(|(heading, calls)| (heading, CallTable { calls, columns: None, controls: None, has_headline: false }))

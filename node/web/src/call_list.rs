@@ -82,7 +82,7 @@ struct Row {
     class: &'static str,
     requester: String,
     approvers: String,
-    settled_by: Option<String>,
+    reconciled_by: Option<String>,
     refusal: Option<String>,
 }
 
@@ -164,7 +164,7 @@ async fn rows(web: &Web, visitor: &Visitor, page: &CallPage) -> Vec<Row> {
             class,
             requester: page.name(&call.requester).to_owned(),
             approvers: page.approvers(call),
-            settled_by: call.settled_by.as_deref().map(|id| page.name(id).to_owned()),
+            reconciled_by: call.reconciled_by.as_deref().map(|id| page.name(id).to_owned()),
             refusal: call.refusal_text(&visitor.clock),
             call: call.clone(),
         }

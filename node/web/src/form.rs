@@ -21,7 +21,7 @@ use quorate_proto::released_texts::ArgumentIssue;
 
 use super::time::Clock;
 
-use answer::{Answer, Question, answer};
+use answer::{Question, TypedField, answer};
 use budget::{Budget, declaration};
 pub(super) use files::ask_for_files;
 pub(super) use people::warn_of_strangers;
@@ -209,7 +209,7 @@ pub(super) fn take_outdated(old: &Object, new: &Object, posted: &mut FormData) -
     taken
 }
 
-fn rows((name, clock): (&str, &Clock), declared: &FieldSpec, id: &str, answer: &Answer, adds_row: bool) -> Control {
+fn rows((name, clock): (&str, &Clock), declared: &FieldSpec, id: &str, answer: &TypedField, adds_row: bool) -> Control {
     let has_columns = answer.has_columns;
     let item = declared.item();
     let input = |row: &str, column: usize, value: String| {

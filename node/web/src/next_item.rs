@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use agentprocess::time::Timestamp;
-use quorate_model::admin::{StuckStep, UnsettledQuery};
+use quorate_model::admin::{StuckStep, UnreconciledQuery};
 use quorate_model::sentence::subject_name;
 use quorate_proto::titles::Titles;
 use quorate_proto::{Caller, Inbox, InboxItem, InboxQuery};
@@ -17,14 +17,14 @@ use super::time::Clock;
 pub(super) const NAVIGATION_LIMIT: Duration = Duration::from_millis(300);
 /// Maximum number of urgent items in the command palette.
 const URGENT_MAX: usize = 5;
-/// Maximum number of unsettled tool calls that an inbox lists and counts.
+/// Maximum number of unreconciled tool calls that an inbox lists and counts.
 const CALLS_MAX: usize = 20;
 
 impl Web {
     /// The oldest calls that wait for this owner or operator, and whether there are more. `None` if the shards do not answer.
-    pub(super) async fn unsettled_calls(&self, caller: &Caller) -> Option<(Vec<StuckStep>, bool)> {
-        let query = UnsettledQuery { limit: Some(CALLS_MAX), ..UnsettledQuery::default() };
-        let (steps, next) = self.api.unsettled_calls(caller, &query).await.ok()?;
+    pub(super) async fn unreconciled_calls(&self, caller: &Caller) -> Option<(Vec<StuckStep>, bool)> {
+        let query = UnreconciledQuery { limit: Some(CALLS_MAX), ..UnreconciledQuery::default() };
+        let (steps, next) = self.api.unreconciled_calls(caller, &query).await.ok()?;
         Some((steps, next.is_some()))
     }
 

@@ -12,7 +12,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_http::auth::AuthError;
-use quorate_http::auth::sign_in::{Answer, PendingSignIn, SignedIn};
+use quorate_http::auth::sign_in::{IssuerRedirect, PendingSignIn, SignedIn};
 use quorate_proto::{Caller, codec};
 use serde::{Deserialize, Serialize};
 
@@ -160,7 +160,7 @@ async fn finish(
     State(web): State<Arc<Web>>,
     address: Option<axum::Extension<ConnectInfo<IpAddr>>>,
     headers: HeaderMap,
-    Query(answer): Query<Answer>,
+    Query(answer): Query<IssuerRedirect>,
 ) -> Result<Response, PageError> {
     web.rate_limit.wait_for_address(address.map(|address| address.0.0)).await;
     let name = web.attempt_cookie(&answer.state);

@@ -69,7 +69,7 @@ impl FromRequestParts<Arc<Web>> for Visitor {
         let inbox = async { if is_inbox { None } else { web.urgent_items(&caller, &clock).await } };
         let (mut inbox, owned) = tokio::join!(inbox, owned_processes(web, &caller));
         if let Some((open, _)) = inbox.as_mut().filter(|_| caller.operator || !owned.is_empty())
-            && let Ok(Some((calls, _))) = tokio::time::timeout(NAVIGATION_LIMIT, web.unsettled_calls(&caller)).await
+            && let Ok(Some((calls, _))) = tokio::time::timeout(NAVIGATION_LIMIT, web.unreconciled_calls(&caller)).await
         {
             *open += calls.len() as u64;
         }

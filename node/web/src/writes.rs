@@ -43,7 +43,7 @@ struct WritesPage {
     /// The names and titles of the visitor's processes.
     owned: Vec<(String, String)>,
     changed: Option<WritesChanged>,
-    /// Why the change was not made, or is not confirmed.
+    /// Why the change was not executed, or is not confirmed.
     problem: Option<String>,
     form: PauseForm,
     request: String,

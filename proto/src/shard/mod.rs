@@ -21,7 +21,9 @@ use crate::request::{RequestCommand, RequestIdStatus};
 use crate::schedules::ScheduleId;
 use crate::webhooks::{WebhookCommand, WebhookId};
 pub use notices::{LastMessage, NoticeReceiver, Notification};
-pub use write::{Action, BoundStart, Decide, Decision, Evidence, FileCheck, Submission, Token, Write, WriteContext};
+pub use write::{
+    BoundStart, Decide, Decision, Evidence, FileCheck, Submission, Token, Write, WriteAction, WriteContext,
+};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ShardCommand {

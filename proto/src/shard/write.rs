@@ -14,7 +14,7 @@ use crate::id::{FileId, RunId, WorkItemId};
 use crate::input_files::CheckedInput;
 use crate::principal::Principal;
 use crate::take::Take;
-use crate::tools::{CallEntry, Settlement};
+use crate::tools::{CallEntry, Reconciliation};
 use crate::usage::Capacity;
 
 /// A write to a run, as in §4 of the protocol.
@@ -28,7 +28,7 @@ pub struct Write {
     pub context: WriteContext,
     /// The model's answers about submitted work. `None` in the first proposal, which asks for them (profile-check §3).
     pub evaluation: Option<Evaluation>,
-    pub action: Action,
+    pub action: WriteAction,
 }
 
 /// Settings and conditions that influence the outcome of a write. They are part of the entry, so that all replicas use
@@ -53,9 +53,9 @@ impl Write {
         if capacity == Capacity::Free {
             return;
         }
-        if let Action::StartRun { inputs, .. } = &mut self.action {
+        if let WriteAction::StartRun { inputs, .. } = &mut self.action {
             *inputs = Object::new();
-        } else if let Action::StartBound(start) = &mut self.action {
+        } else if let WriteAction::StartBound(start) = &mut self.action {
             start.inputs = Object::new();
             start.files.clear();
         }
@@ -64,7 +64,7 @@ impl Write {
 
 /// The writes of §4, one variant for each tool. The proposer chooses the ids of new runs and files in this shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Action {
+pub enum WriteAction {
     StartRun {
         run: RunId,
         process: String,
@@ -242,12 +242,12 @@ pub enum Action {
         take: Box<Take>,
     },
     /// An owner says what has become of a recorded call. Its run may have ended.
-    SettleCall {
+    ReconcileCall {
         run: RunId,
         /// The step's id as sent.
         step: String,
         number: u32,
-        settlement: Box<Settlement>,
+        reconciliation: Box<Reconciliation>,
     },
     /// An owner lets a restored run write again.
     Confirm {
@@ -256,7 +256,7 @@ pub enum Action {
     },
 }
 
-impl Action {
+impl WriteAction {
     /// The work that the holder of a claim submits.
     pub fn submitted(&self) -> Option<(&Token, &Submission)> {
         let (Self::Submit { token, submission } | Self::SubmitAndTake { token, submission, .. }) = self else {
@@ -331,7 +331,7 @@ pub enum Decision {
         note: String,
     },
     /// A return after the person has made the stopped action herself.
-    MadeByHand {
+    ExecutedByHand {
         reference: String,
     },
     /// An approval without these actions, and without those that refer to them.

@@ -34,7 +34,8 @@ pub struct AuditEntry {
     pub rule: Raw<RecordedRule>,
     /// Lists leave the rule out, so this and the next field repeat it.
     pub action: Raw<u64>,
-    pub announced_at: Raw<String>,
+    #[view(rename = "announcedAt")]
+    pub foreign_intent_at: Raw<String>,
     pub requester: Option<String>,
     pub approved_by: Raw<Vec<String>>,
     /// Whether one of the approvers is the requester, under any of her names.
@@ -101,10 +102,12 @@ pub enum AuditAct {
     ActionCorrected,
     ActionsLeftOut,
     CallBegun,
-    CallMadeByHand,
+    #[view(rename = "call_made_by_hand")]
+    CallExecutedByHand,
     CallEnded,
     CallRefused,
-    CallSettled,
+    #[view(rename = "call_settled")]
+    CallReconciled,
     CallFreed,
     /// A change of a run without any of the acts above.
     Changed,

@@ -23,9 +23,10 @@ pub struct CallEvent {
     pub rule: Raw<RecordedRule>,
     /// The number of the action that it proposes or makes. Lists leave the rule out, so this and the next field repeat it.
     pub action: Option<u64>,
-    pub announced_at: Raw<String>,
+    #[view(rename = "announcedAt")]
+    pub foreign_intent_at: Raw<String>,
     pub outcome: Raw<CallOutcome>,
-    /// The start of the tool's answer, or the reference of a call that was made by hand.
+    /// The start of the tool's answer, or the reference of a call that was executed by hand.
     pub result: Option<String>,
     pub result_cut: Option<bool>,
     /// Why it was refused or freed.
@@ -78,11 +79,12 @@ pub struct CallListFields {
     /// The name of one of [`KnownOutcome::LISTED`].
     pub outcome: String,
     pub result: Option<String>,
-    pub settled_by: Option<String>,
+    #[view(rename = "settledBy")]
+    pub reconciled_by: Option<String>,
     pub display: Option<CallDisplay>,
 }
 
-/// The unsettled calls of a run, and then its latest ones.
+/// The unreconciled calls of a run, and then its latest ones.
 #[derive(Clone, Debug, View)]
 pub struct CallStatusList {
     pub process: String,
@@ -103,7 +105,8 @@ pub struct CallStatus {
     pub outcome: Raw<KnownOutcome>,
     #[view(optional)]
     pub result: Option<String>,
-    pub unsettled: bool,
+    #[view(rename = "unsettled")]
+    pub unreconciled: bool,
     pub freed: bool,
     pub answers: Vec<CallAnswer>,
     /// The reason for each of these answers that the reader may not give.
@@ -118,7 +121,8 @@ pub struct CallStatus {
 /// What becomes of the same call after a return or a rework.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, View)]
 pub enum OnRepeat {
-    Made,
+    #[view(rename = "made")]
+    Executed,
     /// The agent gets the recorded result.
     Recorded,
     Refused,

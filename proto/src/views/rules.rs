@@ -19,13 +19,14 @@ pub struct RecordedRule {
     pub needed_approvals: Raw<Vec<String>>,
     /// The feature level by which the shard has read the arguments.
     pub level: Raw<u64>,
-    /// The last person who has let the call pass a limit or an announcement.
+    /// The last person who has let the call pass a limit or an intent record.
     pub allowed_by: Option<String>,
     pub also_allowed_by: Vec<String>,
-    /// The limits that had stopped a call which a person has then made by hand.
+    /// The limits that had stopped a call which a person has then executed by hand.
     pub stopped_by: Raw<Vec<String>>,
     /// When another cluster has announced the call.
-    pub announced_at: Raw<String>,
+    #[view(rename = "announcedAt")]
+    pub foreign_intent_at: Raw<String>,
 }
 
 impl RecordedRule {

@@ -152,12 +152,14 @@ pub enum EventKind {
         reason: String,
     },
     CallBegun(Box<CallEvent>),
-    CallMadeByHand(Box<CallEvent>),
+    #[view(rename = "call_made_by_hand")]
+    CallExecutedByHand(Box<CallEvent>),
     CallEnded(Box<CallEvent>),
     CallRefused(Box<CallEvent>),
     CallFreed(Box<CallEvent>),
     CallRepeated(Box<CallEvent>),
-    CallSettled(Box<CallEvent>),
+    #[view(rename = "call_settled")]
+    CallReconciled(Box<CallEvent>),
     CallOmitted {
         tool: String,
     },
@@ -170,7 +172,8 @@ pub enum EventKind {
         #[view(flatten)]
         call: Box<CallEvent>,
         copy: u32,
-        made_in: String,
+        #[view(rename = "madeIn")]
+        executed_in: String,
         schema: Option<String>,
     },
     #[view(default)]
@@ -344,7 +347,8 @@ pub enum Closing {
     /// The answer waits for a second person.
     Answered,
     Skipped,
-    MadeByHand,
+    #[view(rename = "made_by_hand")]
+    ExecutedByHand,
     Corrected,
     LeftOut,
     /// Nobody has decided.

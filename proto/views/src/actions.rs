@@ -28,8 +28,9 @@ pub struct Actions {
     pub calls: Vec<BoundCall>,
     /// What the same approval showed before a rework, and no longer does.
     pub replaced: Vec<Action>,
-    /// The run's other actions that were begun, or that a person may have made by hand.
-    pub made: Vec<Action>,
+    /// The run's other actions that were begun, or that a person may have executed by hand.
+    #[view(rename = "made")]
+    pub executed: Vec<Action>,
     /// Whether the same approval has shown actions before.
     pub is_again: bool,
     /// Whether the work item is a question of the server, and no approval.
@@ -113,7 +114,8 @@ pub struct Action {
     #[view(default)]
     pub arguments: Object,
     pub proposed_in: String,
-    pub made_in: String,
+    #[view(rename = "madeIn")]
+    pub executed_in: String,
     /// `proposed`, `open`, `running`, `done`, `failed`, `unknown`, `skipped`, `not_made`, `made_by_hand`, `expired` or `left_out`.
     pub state: String,
     /// Which argument is money, as in the bindings.
@@ -123,7 +125,7 @@ pub struct Action {
     pub show: BTreeMap<String, Show>,
     /// Only the actions of an approval have it.
     pub is_new: Option<bool>,
-    /// The number of its call in the making step.
+    /// The number of its call in the executing step.
     pub call: Option<u32>,
     /// It is `null` while a call has none, and missing without a call.
     pub result: Raw<Option<String>>,
@@ -145,7 +147,7 @@ pub struct Action {
     pub passed_over: Option<PassedOver>,
 }
 
-/// A person's completion of the step that had an action still to make. She may have made it by hand.
+/// A person's completion of the step that had an action still to make. She may have executed it by hand.
 #[derive(Clone, Debug, Default, View)]
 #[view(default)]
 pub struct PassedOver {

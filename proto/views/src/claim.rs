@@ -95,14 +95,16 @@ pub struct StepActions {
     #[view(required)]
     pub reads: Vec<String>,
     /// `None` unless the step makes actions.
-    pub make: Option<Vec<OpenAction>>,
+    #[view(rename = "make")]
+    pub execute: Option<Vec<OpenAction>>,
     pub decisions: Vec<ActionDecision>,
     /// The recorded [definition](crate::actions::Definition) of each tool. `None` if the server takes none.
     pub definitions: Option<Object>,
     /// Whether a definition can have the tool's destination.
     pub binds_destinations: bool,
     /// Whether the step goes on because a person has answered about a call, and not because she has returned it.
-    pub follows_settlement: bool,
+    #[view(rename = "followsSettlement")]
+    pub follows_reconciliation: bool,
 }
 
 /// An action that the step has to make.

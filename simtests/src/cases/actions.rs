@@ -13,7 +13,7 @@ use crate::clients::payments::order::{CHEQUE, Fate};
 use crate::clients::payments::owner::{Owner, with_people};
 use crate::clients::payments::shape::Shape;
 use crate::clients::payments::{AT_GATEWAY, PAYER, TREASURER, policy, refund, routine, start_run, treasurer};
-use crate::invariants::{digests, indexes, payouts, tool_calls, unsettled};
+use crate::invariants::{digests, indexes, payouts, tool_calls, unreconciled};
 use crate::rules::{Limit, PAY, Rules};
 use crate::world::{sleep_ms, world};
 
@@ -84,12 +84,12 @@ pub async fn actions_skipped_and_erased() -> Option<()> {
     pay(&claim, 1, Fate::Paid).await?;
     pay(&claim, 2, Fate::Refused).await?;
     assert!(Claim::of_step(PROCESS, run, PAY).await.is_none());
-    unsettled::check().await;
+    unreconciled::check().await;
     let calls = tool_calls::calls_of(run);
     assert_eq!(treasurer::settle(TREASURER, PROCESS, run, &calls[0], CallAnswer::Again).await, None);
     treasurer::settle(TREASURER, PROCESS, run, &calls[1], CallAnswer::Skip).await?;
     let claim = Claim::of_step(PROCESS, run, PAY).await?;
-    assert_eq!(claim.actions_to_make(), [3]);
+    assert_eq!(claim.actions_to_execute(), [3]);
     pay(&claim, 3, Fate::Paid).await?;
     claim.submit(work(1, None)).await?;
 

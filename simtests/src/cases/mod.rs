@@ -5,7 +5,7 @@ mod outcomes;
 mod takes;
 mod tool_calls;
 
-use crate::invariants::{self, acknowledged, digests, liveness, unsettled};
+use crate::invariants::{self, acknowledged, digests, liveness, unreconciled};
 use crate::machine::Machine;
 use crate::plan::Setup;
 use crate::ports::disk::Disk;
@@ -79,7 +79,7 @@ pub async fn scenario(name: &str) {
     liveness::wait_until_healthy().await;
     play(name).await.expect("a call of the case has failed");
     invariants::check_history();
-    unsettled::check().await;
+    unreconciled::check().await;
     acknowledged::check(&digests::check().await, world().now());
     report::finish(None);
 }

@@ -12,7 +12,7 @@ use crate::clients::payments::claim::{Begun, Claim, work};
 use crate::clients::payments::order::{CHEQUE, Fate, KEY, Order, TRANSFER, Worker};
 use crate::clients::payments::owner::Owner;
 use crate::clients::payments::{TREASURER, has_outcomes, refund, treasurer};
-use crate::invariants::{ledger, liveness, tool_calls, unsettled};
+use crate::invariants::{ledger, liveness, tool_calls, unreconciled};
 use crate::rules::{Rules, ToolRule};
 use crate::world::{within, world};
 
@@ -45,7 +45,7 @@ pub async fn cut_calls() -> Option<()> {
                     let (claim, order) = cut_call(worker, cut).await?;
                     let paid_before = ledger::count(&order.request);
                     go_on(claim, next).await?;
-                    settle_and_pay(order.request.origin.run, worker).await?;
+                    reconcile_and_pay(order.request.origin.run, worker).await?;
                     let expected = if next == Next::Return && !has_rule { paid_before + 1 } else { 1 };
                     assert_eq!(ledger::count(&order.request), expected, "{has_rule} {worker:?} {next:?} {cut:?}");
                 }
@@ -130,7 +130,7 @@ pub async fn late_success() -> Option<()> {
     frozen.give_back().await?;
     settle(run).await?;
     frozen.end_call(&order.send(Fate::Paid)).await?;
-    settle_and_pay(run, Worker::Program).await
+    reconcile_and_pay(run, Worker::Program).await
 }
 
 /// Neither another tool, nor another amount, nor a refusal stands for the required call.
@@ -151,9 +151,9 @@ pub async fn cancelled_in_call() -> Option<()> {
     Owner::publish(PROCESS, refund::shape(), Rules::default()).await?;
     let (claim, order) = cut_call(Worker::Program, (Fate::Paid, false)).await?;
     treasurer::cancel(claim.origin.run).await?;
-    assert_eq!(unsettled::listed().await.ok()?.pop()?.key, order.key);
+    assert_eq!(unreconciled::listed().await.ok()?.pop()?.key, order.key);
     settle(claim.origin.run).await?;
-    assert!(unsettled::listed().await.ok()?.is_empty());
+    assert!(unreconciled::listed().await.ok()?.is_empty());
     Some(())
 }
 
@@ -173,11 +173,11 @@ pub async fn upgrade_with_open_calls() -> Option<()> {
     world().machines.get()[0].stop().await;
     within(Duration::from_mins(1), async || has_outcomes().then_some(()).ok_or_else(String::new)).await.ok()?;
     liveness::wait_until_healthy().await;
-    unsettled::check().await;
+    unreconciled::check().await;
     for (claim, order) in open {
         let run = claim.origin.run;
         go_on(claim, Next::Claim).await?;
-        settle_and_pay(run, Worker::Program).await?;
+        reconcile_and_pay(run, Worker::Program).await?;
         assert_eq!(ledger::count(&order.request), 1, "{order:?}");
         assert!(tool_calls::calls_of(run).iter().all(|call| call.key == order.key), "{order:?}");
     }
@@ -245,7 +245,7 @@ async fn settle(run: &str) -> Option<()> {
     Some(())
 }
 
-async fn settle_and_pay(run: &str, worker: Worker) -> Option<()> {
+async fn reconcile_and_pay(run: &str, worker: Worker) -> Option<()> {
     settle(run).await?;
     let told = pay(&claim_as(worker, run).await?, "rent").await;
     assert!(["paid 1", "done 1"].contains(&told.as_str()) || worker == Worker::WithoutTries, "{run}: {told}");

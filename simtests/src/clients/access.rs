@@ -2,7 +2,7 @@
 
 use agentprocess::time::Span;
 use quorate_model::admin::SetDeputyRequest;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Assigned, Reassign, RunId, WorkItemId};
 use serde_json::{Value, json};
 use tokio::task::spawn_local;
@@ -79,7 +79,7 @@ async fn give_to_colleague(run: RunId) -> Option<()> {
     sleep_ms(dice().between(1, 200)).await;
     let item = WorkItemId { run, number: 1 };
     let change = Reassign { item, to: address(COLLEAGUE), reason: "knows it".to_owned(), announced: 1 };
-    repairs::send(OPERATOR, run, Action::Reassign(Box::new(change))).await.filter(|()| dice().percent(40))?;
+    repairs::send(OPERATOR, run, WriteAction::Reassign(Box::new(change))).await.filter(|()| dice().percent(40))?;
     let request = SetDeputyRequest {
         person: Some(address(COLLEAGUE).name().to_owned()),
         deputy: address(DEPUTY).into(),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use agentprocess::time::Span;
 use futures_util::future::join;
 use quorate_model::admin::SetDeputyRequest;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Assigned, Reassign, WorkItemId};
 use serde_json::{Value, json};
 
@@ -68,14 +68,15 @@ async fn approve(person: &str, run: &Value) -> Option<()> {
 }
 
 async fn disturb(item: WorkItemId) -> Option<()> {
-    let reassign = |to| Action::Reassign(Box::new(Reassign { item, to, reason: "absent".to_owned(), announced: 1 }));
+    let reassign =
+        |to| WriteAction::Reassign(Box::new(Reassign { item, to, reason: "absent".to_owned(), announced: 1 }));
     let person = dice().of(&[REQUESTER, OTHER]);
     match dice().between(1, 5) {
         1 => send(OPERATOR, item.run, reassign(address(person))).await,
-        2 => send(person, item.run, Action::TakeItem { item }).await,
+        2 => send(person, item.run, WriteAction::TakeItem { item }).await,
         3 => {
-            send(person, item.run, Action::TakeItem { item }).await;
-            send(dice().of(&[person, ABSENT]), item.run, Action::ReleaseItem { item }).await
+            send(person, item.run, WriteAction::TakeItem { item }).await;
+            send(dice().of(&[person, ABSENT]), item.run, WriteAction::ReleaseItem { item }).await
         }
         _ => {
             // So the catalog knows the identity id of one possible deputy.

@@ -4,7 +4,7 @@ use quorate_proto::RunId;
 use quorate_proto::bindings::Principal;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::comment::{Comment, Question};
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::shard::{Decide, Decision};
 use quorate_proto::{Assigned, WorkItemId};
 use serde_json::{Value, json};
@@ -91,7 +91,7 @@ pub async fn change_and_pay() -> Option<()> {
 /// The process is not restricted, so these change no right.
 async fn take_rights_away(run: RunId) {
     let reader = Box::new(Principal::Agent(PAYER.to_owned()));
-    send(OPERATOR, run, Action::RemoveReader { run, reader, reason: "left".to_owned() }).await;
+    send(OPERATOR, run, WriteAction::RemoveReader { run, reader, reason: "left".to_owned() }).await;
     let [org, by, person] = [ORG, OPERATOR, OWNER].map(str::to_owned);
     let _ = change_catalog(CatalogCommand::EndSessions { org, by, person }).await;
     let [org, process, by] = [ORG, NAME, OWNER].map(str::to_owned);
@@ -131,7 +131,7 @@ async fn decide(run: &Value) -> Option<()> {
     if dice().percent(15) {
         let (run, work_item, snapshot) = (run_id(run)?, id.to_owned(), item["snapshot"].as_str()?.to_owned());
         let decision = Decision::ApprovedAmong { count: 2 };
-        return send(OWNER, run, Action::Decide(Box::new(Decide { run, work_item, snapshot, decision }))).await;
+        return send(OWNER, run, WriteAction::Decide(Box::new(Decide { run, work_item, snapshot, decision }))).await;
     }
     let decision = if item["stepId"] == "release" && dice().percent(25) { "rejected" } else { "approved" };
     let arguments =
@@ -141,7 +141,7 @@ async fn decide(run: &Value) -> Option<()> {
 
 /// It races with the decision and with a reassignment of its item.
 async fn ask_and_answer(item: WorkItemId) -> Option<()> {
-    let comment = |question| Action::Comment {
+    let comment = |question| WriteAction::Comment {
         run: item.run,
         comment: Box::new(Comment { text: "why".to_owned(), file: None, question }),
     };

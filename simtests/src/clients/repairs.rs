@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use agentprocess::time::Span;
 use quorate_model::admin::{ReassignRequest, RemoveDeputyRequest, SetDeputyRequest, StopReason};
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Assigned, Code, Reassign, RunId, WorkItemId};
 use quorate_service::operations::Human;
 
@@ -45,7 +45,7 @@ pub async fn reassign(item: WorkItemId) -> Option<()> {
     // The operation checks the item first. Without that check, more changes reach the shard after the item has changed.
     let by = if dice().percent(70) { OPERATOR } else { dice().of(&PEOPLE) };
     let change = Reassign { item, to: any_assignee(), reason: "absent".to_owned(), announced: dice().of(&[0, 1, 2]) };
-    send(by, item.run, Action::Reassign(Box::new(change))).await
+    send(by, item.run, WriteAction::Reassign(Box::new(change))).await
 }
 
 pub async fn repair() -> Option<()> {
@@ -95,12 +95,12 @@ pub async fn repair() -> Option<()> {
     }
 }
 
-pub async fn send(by: &'static str, run: RunId, action: Action) -> Option<()> {
+pub async fn send(by: &'static str, run: RunId, action: WriteAction) -> Option<()> {
     is_accepted(by, run, action).await?.then_some(())
 }
 
 /// `None`: the outcome is unknown.
-pub async fn is_accepted(by: &'static str, run: RunId, action: Action) -> Option<bool> {
+pub async fn is_accepted(by: &'static str, run: RunId, action: WriteAction) -> Option<bool> {
     let (node, id) = (dice().any(&world().nodes())?, change_id());
     report::note(format_args!("{by} sends {action:?}"));
     match node.ask(|node| async move { node.api.repair_run(&caller(by), id, run, action).await }).await.ok()? {

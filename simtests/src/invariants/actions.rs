@@ -25,13 +25,18 @@ use crate::world::elapsed;
 struct Proposal {
     tool: String,
     arguments: Value,
-    made_in: String,
+    executed_in: String,
     copy: u32,
 }
 
 impl Proposal {
-    fn new(call: &ToolCall, made_in: &str, copy: u32) -> Self {
-        Self { tool: call.tool.clone(), arguments: to_json(call.arguments.clone()), made_in: made_in.to_owned(), copy }
+    fn new(call: &ToolCall, executed_in: &str, copy: u32) -> Self {
+        Self {
+            tool: call.tool.clone(),
+            arguments: to_json(call.arguments.clone()),
+            executed_in: executed_in.to_owned(),
+            copy,
+        }
     }
 }
 
@@ -46,7 +51,7 @@ pub(super) struct Actions {
     /// The action of each call, by the step and the number of the call.
     calls: BTreeMap<(u32, u32), u32>,
     /// The calls that did not happen.
-    not_made: BTreeSet<(u32, u32)>,
+    not_executed: BTreeSet<(u32, u32)>,
     done: BTreeSet<u32>,
     skipped: BTreeSet<u32>,
 }
@@ -161,7 +166,7 @@ impl Actions {
     /// Whether the queue has actions of a tool that need their approval. Those that may have happened before a rework count for the sum.
     pub(super) fn need_approval(&self, tool: &str, rule: &ActionRule, was_decided: bool) -> bool {
         let queue = self.queue();
-        let begun = self.calls.iter().filter(|(call, _)| !self.not_made.contains(call)).map(|(_, action)| action);
+        let begun = self.calls.iter().filter(|(call, _)| !self.not_executed.contains(call)).map(|(_, action)| action);
         let counted: BTreeSet<_> = queue.iter().chain(begun).collect();
         let of_tool = counted.into_iter().map(|number| &self.proposals[number]).filter(|it| it.tool == tool);
         let is_small =
@@ -171,8 +176,8 @@ impl Actions {
 
     fn allows(&self, row: &JournalRow, step: u32, is_payment: bool, event: &ToolEvent) -> bool {
         match event {
-            ToolEvent::Proposed { action, call, copy, made_in, .. } => {
-                let new = Proposal::new(call, made_in, *copy);
+            ToolEvent::Proposed { action, call, copy, executed_in, .. } => {
+                let new = Proposal::new(call, executed_in, *copy);
                 self.proposals.iter().all(|(number, old)| (number == action) == (*old == new))
             }
             ToolEvent::Fixed { actions } => {
@@ -191,7 +196,7 @@ impl Actions {
                 amendment.old_actions().all(|action| self.queue().contains(&action) && !self.done.contains(&action))
             }
             ToolEvent::Skipped { action, .. } => !row.by.starts_with("agent") && self.next() == Some(*action),
-            ToolEvent::MadeByHand { rule, .. } => {
+            ToolEvent::ExecutedByHand { rule, .. } => {
                 !row.by.starts_with("agent") && self.next() == action_of(rule.as_ref())
             }
             _ => true,
@@ -222,18 +227,19 @@ impl Actions {
     /// An answer also covers the earlier calls of the same action.
     fn deny(&mut self, call: (u32, u32)) {
         let action = self.calls.get(&call);
-        self.not_made.extend(self.calls.range(..=call).filter(|(_, own)| Some(*own) == action).map(|(call, _)| *call));
+        self.not_executed
+            .extend(self.calls.range(..=call).filter(|(_, own)| Some(*own) == action).map(|(call, _)| *call));
     }
 
     fn confirm(&mut self, call: (u32, u32)) {
-        self.not_made.remove(&call);
+        self.not_executed.remove(&call);
         self.done.extend(self.calls.get(&call));
     }
 
     fn add_call(&mut self, step: u32, event: &ToolEvent) {
         match event {
-            ToolEvent::Proposed { action, call, copy, made_in, .. } => {
-                self.proposals.insert(*action, Proposal::new(call, made_in, *copy));
+            ToolEvent::Proposed { action, call, copy, executed_in, .. } => {
+                self.proposals.insert(*action, Proposal::new(call, executed_in, *copy));
                 self.drafts.entry(step).or_default().insert(*action);
             }
             ToolEvent::Amended(amendment) => {
@@ -249,19 +255,19 @@ impl Actions {
             ToolEvent::Begun { number, rule, .. } => {
                 self.calls.extend(action_of(rule.as_ref()).map(|action| ((step, *number), action)));
             }
-            ToolEvent::MadeByHand { number, rule, .. } => {
+            ToolEvent::ExecutedByHand { number, rule, .. } => {
                 let action = action_of(rule.as_ref());
                 self.calls.extend(action.map(|action| ((step, *number), action)));
                 self.done.extend(action);
             }
             ToolEvent::Ended { number, result, .. } => match result.outcome {
                 CallOutcome::Done => self.confirm((step, *number)),
-                CallOutcome::NotMade => _ = self.not_made.insert((step, *number)),
+                CallOutcome::NotExecuted => _ = self.not_executed.insert((step, *number)),
                 CallOutcome::Failed | CallOutcome::Unknown => {}
             },
             ToolEvent::Skipped { action, .. } => _ = self.skipped.insert(*action),
             ToolEvent::Freed { number, .. } => self.deny((step, *number)),
-            ToolEvent::Settled { number, settlement, .. } => match settlement.answer {
+            ToolEvent::Reconciled { number, reconciliation, .. } => match reconciliation.answer {
                 CallAnswer::Happened => self.confirm((step, *number)),
                 CallAnswer::Skip => {
                     self.skipped.extend(self.calls.get(&(step, *number)));

@@ -39,16 +39,16 @@ struct Line {
     is_pending: bool,
 }
 
-/// While some calls are unsettled. The bank has not booked all of those yet.
-pub async fn check_settlements(bank: &Bank) {
+/// While some calls are unreconciled. The bank has not booked all of those yet.
+pub async fn check_reconciliations(bank: &Bank) {
     let mut lines = true_statement(bank);
     for line in &mut lines {
         line.is_pending = dice().percent(15);
     }
     let Some(report) = compare(&eventually!(async || download(None, None).await), bank, &lines) else { return };
-    for settlement in report.settlements() {
-        let is_asked = |entry: &&Entry| *entry.run == *settlement.call.run && !entry.is_lost;
-        let number = EntryKind::Call(number_of(settlement.call));
+    for reconciliation in report.reconciliations() {
+        let is_asked = |entry: &&Entry| *entry.run == *reconciliation.call.run && !entry.is_lost;
+        let number = EntryKind::Call(number_of(reconciliation.call));
         let Some(call) = bank.entries.iter().filter(is_asked).find(|entry| entry.kind == number) else { continue };
         // The bank's statement cannot tell the tries of one order apart.
         let is_paid = bank.entries.iter().any(|entry| entry.is_paid && entry.order.invoice == call.order.invoice);
@@ -176,8 +176,8 @@ fn irregular_invoices(bank: &Bank) -> BTreeSet<usize> {
         let is_unknown_to_log =
             entry.is_lost || entry.kind == EntryKind::Completion || bank.erased_runs.contains(entry.run);
         // By its amount and payee, it can take the line of a call that the log does not know.
-        let is_unsettled = entry.is_call() && !entry.is_paid && !entry.is_denied;
-        if is_repeat || is_unknown_to_log || is_unsettled || !bank.policy.can_judge(&entry.order) {
+        let is_unreconciled = entry.is_call() && !entry.is_paid && !entry.is_denied;
+        if is_repeat || is_unknown_to_log || is_unreconciled || !bank.policy.can_judge(&entry.order) {
             irregular.insert(entry.order.invoice);
         }
     }

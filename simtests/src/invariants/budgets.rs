@@ -26,7 +26,7 @@ pub fn check_call(bank: &Bank, call: &Entry) -> Vec<&'static str> {
         return Vec::new();
     }
     // So does a try that the bank has never seen. It may have got room under limits that have changed since.
-    let denied = &bank.cases[call.case].run.denied_announcements;
+    let denied = &bank.cases[call.case].run.denied_intent_records;
     if denied.iter().any(|(order, changes)| *order == call.order && *changes < bank.policy_changes) {
         return Vec::new();
     }

@@ -68,8 +68,8 @@ pub fn check_person(bank: &Bank, case: usize, consent: &Consent) {
 /// For each accepted answer. One that changes the calls needs what their approvals need.
 pub fn check_answer(bank: &Bank, page: &Page, button: &Button) {
     let changes_calls = match button {
-        Button::Skip | Button::MadeByHand | Button::Complete | Button::Confirm => true,
-        Button::Settle { answer, .. } => *answer != CallAnswer::Happened,
+        Button::Skip | Button::ExecutedByHand | Button::Complete | Button::Confirm => true,
+        Button::Reconcile { answer, .. } => *answer != CallAnswer::Happened,
         Button::Return => page.offer["showsCalls"] == true,
         Button::Approve(_) | Button::LeaveOut(_) | Button::Correct { .. } | Button::Reject | Button::Fail => false,
     };

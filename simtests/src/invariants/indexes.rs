@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use quorate_proto::{GroupId, codec};
 use quorate_statemachine::shard::keys::{Facet, Key};
 use quorate_statemachine::shard::people::refused_calls;
-use quorate_statemachine::shard::tools::unsettled::index_rows;
+use quorate_statemachine::shard::tools::unreconciled::index_rows;
 use quorate_statemachine::shard::verify::verify;
 use quorate_statemachine::store::Read as _;
 
@@ -58,6 +58,6 @@ fn is_from_head(key: &Key) -> bool {
                 | Key::Timer { .. }
                 | Key::Ended { .. }
                 | Key::LegalHold { .. }
-                | Key::UnsettledCall { .. }
+                | Key::UnreconciledCall { .. }
         )
 }

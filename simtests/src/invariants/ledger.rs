@@ -36,7 +36,7 @@ struct Ledger {
     askers: BTreeMap<String, BTreeSet<&'static str>>,
     /// The key of each action that an agent has brought.
     keys: BTreeMap<u32, &'static str>,
-    /// The actions that people have tried to skip, or to record as made by hand.
+    /// The actions that people have tried to skip, or to record as executed by hand.
     skipped: BTreeSet<u32>,
 }
 
@@ -209,7 +209,10 @@ pub fn check_record(run: &str, step: &str, calls: &[Recorded]) {
         }
         for Payment { order, .. } in &ledger.payments {
             let call = calls.iter().find(|call| u64::from(call.number) == order.number && call.key == order.key);
-            require!(call.is_some_and(|call| call.outcome != CallOutcome::NotMade), "{run} has {call:?} for {order:?}");
+            require!(
+                call.is_some_and(|call| call.outcome != CallOutcome::NotExecuted),
+                "{run} has {call:?} for {order:?}"
+            );
         }
     });
 }

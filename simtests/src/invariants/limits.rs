@@ -196,5 +196,5 @@ fn is_in_doubt(run: RunId, action: u32) -> bool {
     let mut calls = tool_calls::calls_of(&run.to_string());
     calls.retain(|call| call.action == Some(action));
     calls.iter().all(|call| call.outcome != CallOutcome::Done)
-        && calls.iter().any(|call| call.outcome != CallOutcome::NotMade || call.is_freed)
+        && calls.iter().any(|call| call.outcome != CallOutcome::NotExecuted || call.is_freed)
 }

@@ -77,7 +77,7 @@ pub mod status;
 mod subscriptions;
 pub mod timers;
 pub mod tool_calls;
-pub mod unsettled;
+pub mod unreconciled;
 pub mod versions;
 pub mod webhooks;
 
@@ -109,7 +109,7 @@ pub async fn check_all() {
     subscriptions::check().await;
     timers::check_none_is_lost().await;
     gates::check_settled().await;
-    unsettled::check().await;
+    unreconciled::check().await;
     payouts::check_routine_runs_end().await;
     limits::check_none_stays_reserved().await;
     counters::check().await;

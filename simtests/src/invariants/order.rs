@@ -23,7 +23,7 @@ pub fn check(run: &Run) {
                         | Event::Restored { .. }
                         | Event::Answered { .. }
                 )
-                || matches!(event, Event::Tool { event, .. } if matches!(**event, ToolEvent::Ended { .. } | ToolEvent::Settled { .. })),
+                || matches!(event, Event::Tool { event, .. } if matches!(**event, ToolEvent::Ended { .. } | ToolEvent::Reconciled { .. })),
             "{id} has ended before {event:?}"
         );
         has_ended |= matches!(event, Event::Ended { .. });

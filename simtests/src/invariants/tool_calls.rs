@@ -51,7 +51,7 @@ impl Recorded {
     }
 
     pub fn counts(&self) -> bool {
-        !self.is_freed && self.outcome != CallOutcome::NotMade
+        !self.is_freed && self.outcome != CallOutcome::NotExecuted
     }
 }
 
@@ -102,7 +102,7 @@ pub(super) fn replay(run: &Run) -> Vec<Step> {
                 step.check_outcomes_are_known(run.id);
                 step.claims.push((holder.clone(), step.round));
             }
-            Event::Returned { .. } if matches!(&row.events[0], Event::Tool { event, .. } if matches!(**event, ToolEvent::Settled { .. })) =>
+            Event::Returned { .. } if matches!(&row.events[0], Event::Tool { event, .. } if matches!(**event, ToolEvent::Reconciled { .. })) =>
                 {}
             Event::Completed { step, .. } | Event::Returned { step, .. } => {
                 let step = &mut steps[*step as usize];
@@ -165,8 +165,9 @@ impl Step {
 
     fn add(&mut self, run: RunId, event: &ToolEvent) {
         match event {
-            ToolEvent::Begun { number, call, key, rule } | ToolEvent::MadeByHand { number, call, key, rule, .. } => {
-                let is_by_hand = matches!(event, ToolEvent::MadeByHand { .. });
+            ToolEvent::Begun { number, call, key, rule }
+            | ToolEvent::ExecutedByHand { number, call, key, rule, .. } => {
+                let is_by_hand = matches!(event, ToolEvent::ExecutedByHand { .. });
                 let has = |field| rule.as_ref().is_some_and(|rule| rule.get(field).is_some());
                 require!(!has("hash_only") || call.arguments.is_empty(), "{run} keeps the secrets of {call:?}");
                 let call = Recorded {
@@ -191,16 +192,17 @@ impl Step {
                 self.calls.push(call);
             }
             ToolEvent::Ended { number, result, .. } => self.learn(*number, result.outcome),
-            ToolEvent::Settled { number, settlement, needs_second_person: false, .. } => {
+            ToolEvent::Reconciled { number, reconciliation, needs_second_person: false, .. } => {
                 let call = &self.calls[*number as usize - 1];
-                if settlement.answer == CallAnswer::Happened {
+                if reconciliation.answer == CallAnswer::Happened {
                     return self.learn(*number, CallOutcome::Done);
                 }
                 let is_done = call.outcome == CallOutcome::Done;
                 let is_for_other_calls = if call.action.is_some() { CallAnswer::Again } else { CallAnswer::Skip };
                 require!(
-                    is_done == (settlement.answer == CallAnswer::Again) && settlement.answer != is_for_other_calls,
-                    "{run} accepts {settlement:?} for {call:?}"
+                    is_done == (reconciliation.answer == CallAnswer::Again)
+                        && reconciliation.answer != is_for_other_calls,
+                    "{run} accepts {reconciliation:?} for {call:?}"
                 );
                 self.free(*number);
             }
@@ -209,7 +211,7 @@ impl Step {
                 require!(call.action.is_none() || call.outcome != CallOutcome::Done, "{run} frees {call:?}");
                 self.free(*number);
             }
-            ToolEvent::Settled { .. }
+            ToolEvent::Reconciled { .. }
             | ToolEvent::Repeated { .. }
             | ToolEvent::Omitted { .. }
             | ToolEvent::ReceiptIssued { .. }

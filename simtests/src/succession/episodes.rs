@@ -44,7 +44,7 @@ impl Episode {
 pub struct Past {
     /// The last is that of the cluster in use.
     backups: Vec<Backup>,
-    /// The URLs with announcements that she has not moved.
+    /// The URLs with intent records that she has not moved.
     stores: BTreeSet<&'static str>,
 }
 
@@ -72,7 +72,7 @@ impl Past {
         troubles::happen_sometimes(&self.stores).await;
     }
 
-    /// She may forget to move the announcements. If she moves them, she may delete the earlier buckets.
+    /// She may forget to move the intent records. If she moves them, she may delete the earlier buckets.
     async fn change_store(&mut self, cluster: &Cluster) {
         let others: Vec<_> = URLS.into_iter().filter(|url| *url != cluster.url()).collect();
         let url = dice().of(&others);
@@ -103,7 +103,7 @@ impl Past {
         let url = dice().of(&[source.url, dice().of(&URLS), dice().of(&URLS)]);
         // The trouble can last beyond the release.
         troubles::start_sometimes(&self.stores);
-        // Of what the old cluster pays after the restore, the new one finds only the announcements.
+        // Of what the old cluster pays after the restore, the new one finds only the intent records.
         clients::WORKERS_REST.set(dice().percent(60));
         sleep_ms(dice().between(4000, 8000)).await;
         if dice().percent(30) {

@@ -43,7 +43,7 @@ pub async fn scenario() {
     let requester = clients::start_requester();
     let _people = clients::start_people();
     let _watcher = repeat(6000, async || reasons::check(in_use()).await);
-    let _accountant = repeat(5000, async || operator::settle_calls(in_use()).await);
+    let _accountant = repeat(5000, async || operator::reconcile_calls(in_use()).await);
     operator::WAIVES.set(dice().percent(20));
     let _waivers = operator::WAIVES.get().then(|| repeat(12_000, operator::waive_a_store));
 

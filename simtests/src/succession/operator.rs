@@ -1,7 +1,7 @@
 //! The operator reads the status and the refusals, and does what they say. She settles calls by the bank's ledger.
 
 use quorate_model::admin::{
-    CallAnswer, MoveRequest, ReclaimRequest, ReleaseRequest, SettleCallRequest, UnsettledQuery, WaiveRequest,
+    CallAnswer, MoveRequest, ReclaimRequest, ReconcileCallRequest, ReleaseRequest, UnreconciledQuery, WaiveRequest,
 };
 use quorate_service::operations::Owner;
 use serde_json::Value;
@@ -126,11 +126,11 @@ pub async fn waive(url: String) -> Option<()> {
 }
 
 /// Her answers are true, so none excuses a second payment.
-pub async fn settle_calls(cluster: &Cluster) -> Option<()> {
-    let unsettled = cluster.operate(|operations, operator, _| async move {
-        operations.unsettled_calls(&operator.inspector(), &UnsettledQuery::default()).await
+pub async fn reconcile_calls(cluster: &Cluster) -> Option<()> {
+    let unreconciled = cluster.operate(|operations, operator, _| async move {
+        operations.unreconciled_calls(&operator.inspector(), &UnreconciledQuery::default()).await
     });
-    for call in unsettled.await.ok()?.items {
+    for call in unreconciled.await.ok()?.items {
         let arguments: Value = serde_json::from_str(call.arguments.get()).ok()?;
         let invoice = arguments["invoice"].as_str()?.strip_prefix("INV-")?.parse().ok()?;
         let (answer, event) = match histories::statement(invoice) {
@@ -138,7 +138,7 @@ pub async fn settle_calls(cluster: &Cluster) -> Option<()> {
             Some(false) => (CallAnswer::NotHappened, "AnnouncedCallNotMade"),
             None => continue,
         };
-        let request = SettleCallRequest {
+        let request = ReconcileCallRequest {
             step: call.step,
             call: call.call,
             answer,
@@ -148,11 +148,11 @@ pub async fn settle_calls(cluster: &Cluster) -> Option<()> {
         let run = call.run.clone();
         let settled = cluster.operate(|operations, operator, id| async move {
             let owner: Owner = operations.allow(operator.shared()).await?;
-            operations.settle_call(&owner, id, &run, request).await
+            operations.reconcile_call(&owner, id, &run, request).await
         });
         let result = settled.await.map(|settled| settled.result);
         report::note(format_args!("the operator settles {} as {answer:?}: {result:?}", call.run));
-        if result.is_ok() && call.announced_at.is_some() {
+        if result.is_ok() && call.foreign_intent_at.is_some() {
             report::count("event", event);
         }
     }

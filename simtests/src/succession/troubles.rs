@@ -115,7 +115,7 @@ async fn happen(trouble: Trouble, lasts_ms: u64) {
     report::note(format_args!("FAULT {symptom:?} ends"));
 }
 
-/// Deletes the announcements, and often the chain of owners. Returns these objects.
+/// Deletes the intent records, and often the chain of owners. Returns these objects.
 async fn expire(url: &'static str) -> object_store::Result<Vec<(Path, PutPayload)>> {
     let store = objects(url);
     let prefixes = &["calls/", ".quorate-owner"][..dice().of(&[1, 2])];

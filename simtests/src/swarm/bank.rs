@@ -60,7 +60,7 @@ pub struct Run {
     /// The notes of the questions about a changed tool that a person has returned.
     pub accepted_changes: Vec<String>,
     /// Tries that only a restore has recorded, and that a person has denied. Each has the count of policy changes until then.
-    pub denied_announcements: Vec<(Order, usize)>,
+    pub denied_intent_records: Vec<(Order, usize)>,
     pub proposals: usize,
     pub corrections: usize,
     pub is_stopped: bool,
@@ -137,7 +137,7 @@ pub struct Entry {
 pub enum EntryKind {
     /// An agent has got the call with this number.
     Call(CallNumber),
-    /// A person has recorded it as made by hand.
+    /// A person has recorded it as executed by hand.
     ByHand,
     /// A person has completed the step while it was open.
     Completion,

@@ -49,7 +49,7 @@ impl Swarm {
             }
             Button::Return => self.release(case, page),
             Button::Skip => self.add_entry(case, &orders[0], EntryKind::Skip, false),
-            Button::MadeByHand => self.add_entry(case, &orders[0], EntryKind::ByHand, true),
+            Button::ExecutedByHand => self.add_entry(case, &orders[0], EntryKind::ByHand, true),
             Button::Complete if page.step() == ASSESS => {
                 let run = &mut self.bank.cases[case].run;
                 run.begin_round(Vec::new(), Way { route: page.route(), ..run.way });
@@ -73,7 +73,7 @@ impl Swarm {
             }
             Button::Fail => self.bank.cases[case].run.is_stopped = true,
             Button::Confirm => {}
-            Button::Settle { call, order, answer } => self.settle(case, page.reader, *call, order, *answer),
+            Button::Reconcile { call, order, answer } => self.settle(case, page.reader, *call, order, *answer),
         }
     }
 
@@ -202,7 +202,7 @@ impl Swarm {
             if has_happened {
                 self.bank.entries.push(self.bank.entry(case, order, EntryKind::Call(call), false));
             } else {
-                self.bank.cases[case].run.denied_announcements.push((order.clone(), self.bank.policy_changes));
+                self.bank.cases[case].run.denied_intent_records.push((order.clone(), self.bank.policy_changes));
             }
         }
         if !has_happened {

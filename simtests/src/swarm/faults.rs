@@ -1,4 +1,4 @@
-//! Faults that are aimed at the moment in which a call begins or is made by hand, or in which a limit takes in earlier calls.
+//! Faults that are aimed at the moment in which a call begins or is executed by hand, or in which a limit takes in earlier calls.
 
 use std::time::Duration;
 

@@ -16,7 +16,7 @@ pub enum Feature {
     Corrections,
     /// A person has skipped it, or has left it out.
     Skips,
-    /// A person has recorded it as made by hand, or has completed its step.
+    /// A person has recorded it as executed by hand, or has completed its step.
     ByHand,
     /// A limit has stopped it.
     Limits,

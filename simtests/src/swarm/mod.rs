@@ -95,9 +95,9 @@ pub async fn scenario() {
 
     swarm.play_carelessly().await;
     swarm.upgrade().await;
-    // The bank has booked each payment by then, and some calls are still unsettled.
+    // The bank has booked each payment by then, and some calls are still unreconciled.
     jump_to(Timestamp(world().now().0 + 8 * 24 * HOUR_MS)).await;
-    books::check_settlements(&swarm.bank).await;
+    books::check_reconciliations(&swarm.bank).await;
 
     swarm.mood = Mood::Willing;
     swarm.make_room().await;
@@ -241,7 +241,7 @@ impl Swarm {
         if self.bank.cases[case].run.waits_for_owner {
             start_by_mistake(&inputs).await;
         }
-        // If the backup lacks the run, only its request id leads to its announcements.
+        // If the backup lacks the run, only its request id leads to its intent records.
         let is_from_browser = self.bank.cases[case].run.waits_for_owner && dice().percent(70);
         let request = format!("case-{case}{}", if is_from_browser { "-again" } else { "" });
         let arguments = json!({ "process": PROCESS, "inputs": inputs, "requestId": request });

@@ -7,7 +7,8 @@ use futures_util::TryStreamExt as _;
 use futures_util::future::join;
 use object_store::{ObjectStore as _, ObjectStoreExt as _};
 use quorate_model::admin::{
-    ApplyRequest, BindingsQuery, CallAnswer, EraseRunRequest, RemoveDeputyRequest, SetDeputyRequest, SettleCallRequest,
+    ApplyRequest, BindingsQuery, CallAnswer, EraseRunRequest, ReconcileCallRequest, RemoveDeputyRequest,
+    SetDeputyRequest,
 };
 use quorate_proto::{Assigned, FeatureLevels};
 use quorate_service::backup::RestoreOptions;
@@ -221,8 +222,8 @@ impl Swarm {
             let owner: Owner = node.operations.allow(&caller).await?;
             let (step, note) = (call.route.step(PAY), format!("id: {}", super::transfer_id(index)));
             let request =
-                SettleCallRequest { step, call: call.number, answer: CallAnswer::Happened, note, dry_run: false };
-            node.operations.settle_call(&owner, id, run, request).await
+                ReconcileCallRequest { step, call: call.number, answer: CallAnswer::Happened, note, dry_run: false };
+            node.operations.reconcile_call(&owner, id, run, request).await
         });
         if settled.await.is_some() {
             report::note(format_args!("an owner says that {call:?} of {run} has happened after all"));
@@ -299,7 +300,7 @@ impl Swarm {
 }
 
 impl RestorePoint {
-    /// Takes the later files of the backup away, as if they had never arrived. The announcements of calls stay.
+    /// Takes the later files of the backup away, as if they had never arrived. The intent records of calls stay.
     async fn cut_backup(&self) {
         let (live, folder) = (store::objects(URL), self.cluster.as_str().into());
         let later: Vec<_> = live.list(Some(&folder)).try_collect().await.expect("a store in memory");

@@ -2,10 +2,10 @@
 
 use futures_util::future::join;
 use quorate_model::admin::{
-    ApproveSomeRequest, CallAnswer, ConfirmRuns, CorrectRequest, MadeByHandRequest, SettleCallRequest,
+    ApproveSomeRequest, CallAnswer, ConfirmRuns, CorrectRequest, ExecutedByHandRequest, ReconcileCallRequest,
     SkipActionRequest,
 };
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Assigned, Reassign};
 use quorate_service::operations::{Human, Owner};
 use serde_json::{Value, json};
@@ -76,11 +76,11 @@ pub enum Button {
     Reject,
     Return,
     Skip,
-    MadeByHand,
+    ExecutedByHand,
     Complete,
     Fail,
     Confirm,
-    Settle {
+    Reconcile {
         call: CallNumber,
         order: Order,
         answer: CallAnswer,
@@ -97,10 +97,10 @@ impl Button {
             Self::Reject => "rejected",
             Self::Return => "returned",
             Self::Skip => "skipped",
-            Self::MadeByHand => "made_by_hand",
+            Self::ExecutedByHand => "made_by_hand",
             Self::Complete => "completed",
             Self::Fail => "failed",
-            Self::Confirm | Self::Settle { .. } => "",
+            Self::Confirm | Self::Reconcile { .. } => "",
         }
     }
 }
@@ -129,7 +129,7 @@ impl Swarm {
             } else {
                 Vec::new()
             };
-            let has_outage = matches!(button, Button::MadeByHand | Button::Complete) && self.happens(60);
+            let has_outage = matches!(button, Button::ExecutedByHand | Button::Complete) && self.happens(60);
             let run = page.id().run.to_string();
             let (is_accepted, ()) = join(self.press(case, &page, &button), silence_other_shard(&run, has_outage)).await;
             report::note(format_args!(
@@ -151,7 +151,7 @@ impl Swarm {
 
     /// The server refuses what the page says that it refuses.
     async fn try_refused_button(&mut self, case: usize, page: &Page) {
-        let all = [Button::Approve(Vec::new()), Button::Return, Button::Skip, Button::MadeByHand, Button::Complete];
+        let all = [Button::Approve(Vec::new()), Button::Return, Button::Skip, Button::ExecutedByHand, Button::Complete];
         let refused: Vec<_> = all.into_iter().filter(|button| page.refuses(button.name())).collect();
         // A deputy can get the item at any moment.
         let is_stable = page.item["assignedTo"]["person"].is_null();
@@ -185,7 +185,7 @@ impl Swarm {
             let may_correct = may(Feature::Corrections) && run.corrections < CORRECTIONS_MAX;
             add(6 * weight, may_correct, Button::Correct { action: action.number, pointer, corrected });
         }
-        // A return cannot bring a missing result, or settle a call.
+        // A return cannot bring a missing result, or reconcile a call.
         let is_about_call = page.asks("unknown_call") || page.asks("failed_call");
         let lacks_proposal = page.step() == PAY && run.orders.is_empty();
         add(
@@ -194,22 +194,22 @@ impl Swarm {
             Button::Return,
         );
         add(3, may(Feature::Skips) || page.asks("missing_result"), Button::Skip);
-        add(3, may(Feature::ByHand), Button::MadeByHand);
+        add(3, may(Feature::ByHand), Button::ExecutedByHand);
         add(3, may(Feature::ByHand) || lacks_proposal, Button::Complete);
         add(1, may(Feature::Cancellation) && dice().percent(30), Button::Fail);
         add(8, page.asks("restored_run"), Button::Confirm);
         for call in if is_about_call { page.calls().await } else { Vec::new() } {
             let order = Order::read(&serde_json::from_str(call.arguments.get()).expect("JSON"));
-            // A failed call of an earlier round is not listed as unsettled, but the question names it.
+            // A failed call of an earlier round is not listed as unreconciled, but the question names it.
             let is_named = call.step == page.step_id() && page.note().contains(&format!("after call {} ", call.call));
-            let is_open = call.unsettled || (is_named && call.outcome == "failed" && !call.freed);
+            let is_open = call.unreconciled || (is_named && call.outcome == "failed" && !call.freed);
             for answer in call.answers.iter().filter(|it| is_open && !call.refused.contains_key(it)) {
                 let is_enabled = *answer != CallAnswer::Skip || may(Feature::Skips);
                 let count = if *answer == CallAnswer::NotHappened { 9 } else { 3 };
                 add(
                     count,
                     is_enabled,
-                    Button::Settle {
+                    Button::Reconcile {
                         call: CallNumber::new(&call.step, call.call),
                         order: order.clone(),
                         answer: *answer,
@@ -232,9 +232,9 @@ impl Swarm {
             Button::LeaveOut(_)
             | Button::Correct { .. }
             | Button::Skip
-            | Button::MadeByHand
+            | Button::ExecutedByHand
             | Button::Confirm
-            | Button::Settle { .. } => return self.press_on_page(page, button.clone()).await,
+            | Button::Reconcile { .. } => return self.press_on_page(page, button.clone()).await,
         };
         arguments["decision"] = json!(button.name());
         for field in ["runId", "workItemId", "snapshot"] {
@@ -267,9 +267,9 @@ impl Swarm {
                 Button::Skip => {
                     operations.skip_action(&human, id, &item, SkipActionRequest { snapshot, note }).await?;
                 }
-                Button::MadeByHand => {
+                Button::ExecutedByHand => {
                     operations
-                        .record_made_by_hand(&human, id, &item, MadeByHandRequest { snapshot, reference })
+                        .record_executed_by_hand(&human, id, &item, ExecutedByHandRequest { snapshot, reference })
                         .await?;
                 }
                 Button::Confirm => {
@@ -282,12 +282,12 @@ impl Swarm {
                         .iter()
                         .all(|run| run.error.is_none()));
                 }
-                Button::Settle { call, answer, .. } => {
+                Button::Reconcile { call, answer, .. } => {
                     let owner: Owner = operations.allow(&caller).await?;
                     let step = call.route.step(PAY);
                     let request =
-                        SettleCallRequest { step, call: call.number, answer, note: reference, dry_run: false };
-                    operations.settle_call(&owner, id, &run, request).await?;
+                        ReconcileCallRequest { step, call: call.number, answer, note: reference, dry_run: false };
+                    operations.reconcile_call(&owner, id, &run, request).await?;
                 }
                 Button::Approve(_) | Button::Reject | Button::Return | Button::Complete | Button::Fail => {
                     unreachable!("the tool `decide` has it")
@@ -300,7 +300,7 @@ impl Swarm {
 
     /// The id of the transfer that she enters.
     fn reference_for(&self, button: &Button) -> String {
-        let Button::Settle { order, .. } = button else { return super::transfer_id(self.bank.entries.len()) };
+        let Button::Reconcile { order, .. } = button else { return super::transfer_id(self.bank.entries.len()) };
         let paid =
             self.bank.entries.iter().rposition(|entry| entry.order == *order && entry.is_paid && entry.is_call());
         paid.map_or_else(|| "none".to_owned(), super::transfer_id)
@@ -320,7 +320,7 @@ async fn reassign(item: &'static Value) {
     let Some(item) = item["id"].as_str().and_then(|id| id.parse::<quorate_proto::WorkItemId>().ok()) else { return };
     let to = Assigned::Group(dice().of(&[DIRECTORS, DIRECTORS, CONTROLLERS]).to_owned());
     report::note(format_args!("nobody answers {item}, so it goes to {to:?}"));
-    let action = Action::Reassign(Box::new(Reassign { item, to, reason: NOTE.to_owned(), announced: 1 }));
+    let action = WriteAction::Reassign(Box::new(Reassign { item, to, reason: NOTE.to_owned(), announced: 1 }));
     operate(DISPATCHER, move |node, caller, id| async move {
         Ok(node.api.repair_run(&caller, id, item.run, action).await?)
     })

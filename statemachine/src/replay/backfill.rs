@@ -1,4 +1,4 @@
-//! Adds the calls that a shard had before feature level 5 to the index of [`unsettled`] calls, and then to the list of all calls.
+//! Adds the calls that a shard had before feature level 5 to the index of [`unreconciled`] calls, and then to the list of all calls.
 //!
 //! The row [`Key::CallBackfill`] exists until all were read. Until then the shard needs ticks, and each does a part.
 
@@ -17,7 +17,7 @@ use crate::shard::run::head::Head;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
-use crate::shard::tools::unsettled;
+use crate::shard::tools::unreconciled;
 use crate::store::{Fatal, Read, Store};
 
 /// A tick stops after the step that brings it to this many calls, so that it does not block the shard.
@@ -92,10 +92,10 @@ fn index_step(
     let Some(head) = read::any_head(store, run)? else { return Ok(()) };
     let mut change = Change::open(store, definitions, head, at)?;
     let mut calls = Calls::in_change(&change, step)?;
-    unsettled::update(&mut change, &mut calls)?;
+    unreconciled::update(&mut change, &mut calls)?;
     calls.store(&mut change);
     let Change { head, mut rows, notices, .. } = change;
-    unsettled::update_retention(store, &head, &mut rows)?;
+    unreconciled::update_retention(store, &head, &mut rows)?;
     reminders::add_rows(store, &mut rows, Vec::new(), notices)?;
     rows.apply(store);
     Ok(())

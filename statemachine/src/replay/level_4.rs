@@ -18,10 +18,10 @@ pub(crate) fn plan_repeat(calls: &Calls, new: &CallRow, step: &StepHead) -> Repe
     let ends_key = |old: &CallRow| match old.outcome() {
         CallOutcome::Done => old.is_freed() || old.is_of_present_claim(step),
         CallOutcome::Failed => old.is_freed(),
-        CallOutcome::Unknown | CallOutcome::NotMade => false,
+        CallOutcome::Unknown | CallOutcome::NotExecuted => false,
     };
     let last = calls.rows.iter().rfind(|old| old.identity == new.identity);
-    RepeatDecision::Make {
+    RepeatDecision::Execute {
         identity: new.identity.clone(),
         effect: last.map_or(1, |last| last.effect + u32::from(ends_key(last))),
     }

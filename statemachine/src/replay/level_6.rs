@@ -16,11 +16,16 @@ use crate::shard::run::facts::Facts;
 use crate::shard::run::head::position;
 use crate::store::Fatal;
 
-/// Whether the making step has completed since the action was last fixed.
+/// Whether the executing step has completed since the action was last fixed.
 pub(crate) fn was_passed_over(facts: Facts<'_>, row: &ActionRow) -> bool {
-    let making = &facts.head.steps[row.made_in as StepIndex];
+    let executing = &facts.head.steps[row.executed_in as StepIndex];
     let fixed = facts.head.steps[row.proposed_in as StepIndex].current;
-    making.current.as_ref().or(making.history.last()).zip(fixed).is_some_and(|(made, fixed)| made.order > fixed.order)
+    executing
+        .current
+        .as_ref()
+        .or(executing.history.last())
+        .zip(fixed)
+        .is_some_and(|(executed, fixed)| executed.order > fixed.order)
 }
 
 /// Finds another tier that the caller has ever renewed, if the question is about an expired approval.

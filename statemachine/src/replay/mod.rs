@@ -1,7 +1,7 @@
 //! All that only the entries and rows of earlier releases need. **This module is frozen**: it must compute what those releases did.
 //!
 //! The log and the backups hold commands, not their results. So an old entry must be applied by the rules of its time. For example,
-//! level 7 demands one more announcement before an action. An entry of level 6 lacks it, and the present rule would refuse a payment
+//! level 7 demands one more intent record before an action. An entry of level 6 lacks it, and the present rule would refuse a payment
 //! that has happened. Such entries keep arriving: a restore replays them, and a follower can have some from before its upgrade.
 //!
 //! [`rules`] names each rule that a release has added or replaced, with its level. Other modules ask [`Rule::applies`], and know no

@@ -86,7 +86,7 @@ pub const SEEN_LIMITS: Rule = Rule::of_shards(6);
 pub const BY_HAND: Rule = Rule::of_shards(6);
 /// A call that another cluster has announced gets an unknown outcome. A step waits less long for a store.
 pub const STORES: Rule = Rule::of_shards(6);
-/// An agent or its gateway can withdraw a held call.
+/// An agent or its gateway can withdraw a pending call.
 pub const WITHDRAWN_CALLS: Rule = Rule::of_shards(6);
 /// Runs record the definitions of tools.
 pub const TOOL_DEFINITIONS: Rule = Rule::of_shards(6);
@@ -102,14 +102,14 @@ pub const ANONYMOUS_ENTRIES: Rule = Rule::of_shards(6);
 /// A person is asked before an action that could repeat an earlier effect.
 pub const EARLIER_EFFECTS: Rule = Rule::of_shards(7);
 /// An action is also announced under its step and tool.
-pub const STEP_ANNOUNCEMENTS: Rule = Rule::of_shards(7);
+pub const STEP_INTENTS: Rule = Rule::of_shards(7);
 /// An approval binds the destination of its call.
 pub const DESTINATIONS: Rule = Rule::of_shards(7);
 /// The entry of a call names each consent that has caused it.
 pub const CONSENTS: Rule = Rule::of_shards(7);
 /// Different people can waive the limits of one call.
 pub const WAIVERS_BY_LIMIT: Rule = Rule::of_shards(7);
-/// An action that is made by hand names the limits that had stopped it.
+/// An action that is executed by hand names the limits that had stopped it.
 pub const BY_HAND_NAMES_LIMITS: Rule = Rule::of_shards(7);
 /// The period of a use begins again if a person completes its step once more.
 pub const USE_RESTARTS: Rule = Rule::of_shards(7);

@@ -8,7 +8,7 @@ use quorate_proto::shard::{InstallVersion, Notification, ShardCommand, Write};
 use quorate_proto::{Code, Outcome, Refusal, Reply, RequestIdStatus, codec};
 
 use super::access::readers;
-use super::command::{self, Call};
+use super::command::{self, WriteCall};
 use super::deletion::{attached_files, chunks, file_retention, retention};
 use super::people::{reassign, reminders, review};
 use super::refuse::{self, CommandError};
@@ -123,7 +123,8 @@ pub fn apply(
 
 /// Tries a write that begins a call, and changes nothing. Returns what the call needs, unless something else would stop it.
 pub fn needs(store: &dyn Read, definitions: &Definitions, write: &Write, at: Timestamp) -> Result<Needs, Fatal> {
-    let call = Call { store, definitions, write, reserved: None, at, id_used_by_other: false, rules: OnceCell::new() };
+    let call =
+        WriteCall { store, definitions, write, reserved: None, at, id_used_by_other: false, rules: OnceCell::new() };
     match command::execute(&call) {
         Err(CommandError::Unprepared(needs)) => Ok(*needs),
         Err(CommandError::Fatal(fatal)) => Err(fatal),
@@ -164,7 +165,7 @@ fn apply_write(
     let reserved = if let RequestIdStatus::Reserved(attempt) = id_status { Some(attempt) } else { None };
     let result = match scheduled::refusal(store, write)? {
         Some(refusal) => Err(refusal.into()),
-        None => command::execute(&Call {
+        None => command::execute(&WriteCall {
             store,
             definitions,
             write,

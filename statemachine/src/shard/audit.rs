@@ -238,8 +238,8 @@ fn reason_of_write(row: &JournalRow) -> Option<String> {
     if let ToolEvent::Freed { reason, .. } = event {
         return Some(reason.clone());
     }
-    let ToolEvent::Settled { number, tool, settlement, .. } = event else { return None };
-    let reason = format!("Call {number}, of {tool}: {}. {}", settlement.answer.as_str(), settlement.note);
+    let ToolEvent::Reconciled { number, tool, reconciliation, .. } = event else { return None };
+    let reason = format!("Call {number}, of {tool}: {}. {}", reconciliation.answer.as_str(), reconciliation.note);
     Some(reason.trim_end().to_owned())
 }
 
@@ -272,14 +272,14 @@ pub(super) fn act(event: &Event) -> Option<(AuditAct, Option<u32>)> {
             Some((if comment.question.is_some() { AuditAct::Asked } else { AuditAct::Commented }, None))
         }
         Event::ClaimEnded { step, .. } => Some((AuditAct::ClaimEnded, Some(*step))),
-        Event::Tool { step, event } if matches!(**event, ToolEvent::Settled { .. }) => {
-            Some((AuditAct::CallSettled, Some(*step)))
+        Event::Tool { step, event } if matches!(**event, ToolEvent::Reconciled { .. }) => {
+            Some((AuditAct::CallReconciled, Some(*step)))
         }
         Event::Tool { step, event } if matches!(**event, ToolEvent::Skipped { .. }) => {
             Some((AuditAct::ActionSkipped, Some(*step)))
         }
-        Event::Tool { step, event } if matches!(**event, ToolEvent::MadeByHand { .. }) => {
-            Some((AuditAct::CallMadeByHand, Some(*step)))
+        Event::Tool { step, event } if matches!(**event, ToolEvent::ExecutedByHand { .. }) => {
+            Some((AuditAct::CallExecutedByHand, Some(*step)))
         }
         Event::Tool { step, .. } if event.amendment().is_some() => Some((event.amendment()?.act(), Some(*step))),
         // Any other answer has an effect, and the event of that follows.

@@ -67,7 +67,7 @@ pub fn finish(mut change: Change, by: &str) -> Result<WriteBatch, Fatal> {
         give_backs::delete_outdated(change.store, (before, &change.head), &row.events, &mut writes)?;
         unawaited::update(change.store, &change.definition.process, (before, &change.head), &row.events, &mut writes)?;
         if change.head.ended.is_some() {
-            tools::unsettled::update_retention(change.store, &change.head, &mut writes)?;
+            tools::unreconciled::update_retention(change.store, &change.head, &mut writes)?;
             writes.0.extend(run_keys::release(change.store, &change.head)?);
         }
     } else if let Some(Event::Started(started)) = row.events.first() {

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use quorate_proto::shard::{Action, Write};
+use quorate_proto::shard::{Write, WriteAction};
 use quorate_statemachine::Coordinator;
 
 use crate::shards::{HOME, run, start, write};
@@ -75,8 +75,8 @@ impl Call {
     /// The write of one try. Each try to start a run chooses a new run id.
     fn write_for_try(self, number: u8, target: u16) -> Write {
         let claim =
-            |shard, number, step: &str| Action::Claim { run: run(shard, number), step: step.to_owned(), key: 1 };
-        let cancel = |shard| Action::Cancel { run: run(shard, 1), reason: "No.".to_owned() };
+            |shard, number, step: &str| WriteAction::Claim { run: run(shard, number), step: step.to_owned(), key: 1 };
+        let cancel = |shard| WriteAction::Cancel { run: run(shard, 1), reason: "No.".to_owned() };
         let a1 = agent("a1");
         match self {
             Self::Claim => write(&a1, claim(1, 1, "a")),
@@ -92,7 +92,7 @@ impl Call {
             Self::NoProcess => write(&a1, start(run(HOME, 150 + number), "none")),
             Self::Unaccepted => {
                 let token = quorate_proto::shard::Token { run: run(1, 2), step: 0, number: 1, holder: "a9".to_owned() };
-                write(&agent("a9"), Action::Submit { token, submission: submission("{}", "Bad.", None) })
+                write(&agent("a9"), WriteAction::Submit { token, submission: submission("{}", "Bad.", None) })
             }
             Self::Probe => write(&agent("a2"), claim(2, 1, "a")),
         }

@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
 
 use agentprocess::time::Timestamp;
-use quorate_proto::shard::{Action, InstallVersion, ShardCommand, Write, WriteContext};
+use quorate_proto::shard::{InstallVersion, ShardCommand, Write, WriteAction, WriteContext};
 use quorate_proto::{
     Caller, Capacity, Command, Entry, Outcome, Reply, RequestCommand, RequestIdStatus, RunId, ShardedId, codec,
 };
@@ -82,7 +82,7 @@ impl Shards {
                 let start = start(run(shard, number), "p");
                 shards.write_with_own_id(machine, shard, &agent("a9"), &format!("start {number}"), start).unwrap();
             }
-            let claim = Action::Claim { run: run(shard, 2), step: "a".to_owned(), key: 1 };
+            let claim = WriteAction::Claim { run: run(shard, 2), step: "a".to_owned(), key: 1 };
             shards.write_with_own_id(machine, shard, &agent("a9"), "claim", claim).unwrap();
         }
         shards
@@ -134,7 +134,7 @@ impl Shards {
             else {
                 panic!("a9 claimed")
             };
-            let submit = Action::Submit { token: token(&claim), submission: good() };
+            let submit = WriteAction::Submit { token: token(&claim), submission: good() };
             self.write_with_own_id(machine, shard, &agent("a9"), "submit", submit).unwrap();
         }
     }
@@ -146,7 +146,7 @@ impl Shards {
         shard: u16,
         caller: &Caller,
         id: &str,
-        action: Action,
+        action: WriteAction,
     ) -> Outcome {
         // Its home is in no shard of this test, so no move concerns it.
         let id_status = RequestIdStatus::Reserved(quorate_proto::Attempt { home: SHARDS, number: 1 });
@@ -169,13 +169,13 @@ pub fn run(shard: u16, number: u8) -> RunId {
     RunId(ShardedId { shard, random: [number; 10] })
 }
 
-pub fn start(run: RunId, process: &str) -> Action {
+pub fn start(run: RunId, process: &str) -> WriteAction {
     let (process, inputs) = (process.to_owned(), object("{}"));
-    Action::StartRun { run, process, version: 1, inputs, test: false }
+    WriteAction::StartRun { run, process, version: 1, inputs, test: false }
 }
 
 /// A write with [`ID`].
-pub fn write(caller: &Caller, action: Action) -> Write {
+pub fn write(caller: &Caller, action: WriteAction) -> Write {
     let context =
         WriteContext { lease: LEASE, run_data_bytes_max: BYTES_MAX, check_time: CHECK_TIME, capacity: Capacity::Free };
     let fingerprint = fingerprint(caller, &action);

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use agentprocess::FieldType;
 use agentprocess::time::Span;
 use quorate_proto::bindings::{Access, InstallRules, Principal, RunRules};
-use quorate_proto::shard::{Action, Decide, ShardCommand};
+use quorate_proto::shard::{Decide, ShardCommand, WriteAction};
 use quorate_proto::{
     Assigned, Caller, Code, Grant, Page, PageSize, Query, QueryAnswer, Reassign, RunFilter, RunId, RunListItem,
     RunSearch, RunState, RunsKey, StuckCause, StuckList, WorkFilter, WorkItemId, WorkKey,
@@ -119,13 +119,13 @@ fn address(id: &str) -> Assigned {
     Assigned::Person(format!("{id}@Example.com"))
 }
 
-fn reassign(run: RunId, to: &str) -> Action {
+fn reassign(run: RunId, to: &str) -> WriteAction {
     let item = WorkItemId { run, number: 1 };
-    Action::Reassign(Box::new(Reassign { item, to: address(to), reason: "Why.".to_owned(), announced: 1 }))
+    WriteAction::Reassign(Box::new(Reassign { item, to: address(to), reason: "Why.".to_owned(), announced: 1 }))
 }
 
-fn cancel(run: RunId) -> Action {
-    Action::Cancel { run, reason: "Why.".to_owned() }
+fn cancel(run: RunId) -> WriteAction {
+    WriteAction::Cancel { run, reason: "Why.".to_owned() }
 }
 
 fn work(w: &World, caller: &Caller) -> Vec<String> {
@@ -162,11 +162,11 @@ fn an_outsider_gets_the_answers_of_an_unknown_run() {
         let item = WorkItemId { run, number: 1 };
         let decide = Decide { run, work_item: item.to_string(), snapshot: String::new(), decision: approved() };
         let writes = [
-            Action::Claim { run, step: step(), key: 1 },
-            Action::Decide(Box::new(decide)),
-            Action::SendEvent { run, name: step(), data: None },
-            Action::Hold { run, reason: step() },
-            Action::RequestStop { run, reason: step() },
+            WriteAction::Claim { run, step: step(), key: 1 },
+            WriteAction::Decide(Box::new(decide)),
+            WriteAction::SendEvent { run, name: step(), data: None },
+            WriteAction::Hold { run, reason: step() },
+            WriteAction::RequestStop { run, reason: step() },
             reassign(run, who),
             cancel(run),
         ];
@@ -199,7 +199,7 @@ fn starters_start_owners_manage_and_auditors_change_nothing() {
     }
     assert_eq!(starts(&named("audrey"), "open"), Err(Code::Forbidden));
     let [own, other] = ["leave", "open"].map(|process| start(&mut w, "mira", process));
-    let hold = Action::Hold { run: own, reason: "Why.".to_owned() };
+    let hold = WriteAction::Hold { run: own, reason: "Why.".to_owned() };
     for (who, action) in [("hana", cancel(other)), ("hana", hold), ("hugo", cancel(own)), ("audrey", cancel(own))] {
         assert_eq!(w.write(&named(who), action).unwrap_err().code, Code::Forbidden, "{who}");
     }
@@ -215,7 +215,8 @@ fn agents_get_only_their_steps_in_each_version() {
     for (version, first) in [(2, "pay"), (3, "unnamed")] {
         w.install(&steps("leave", [first, "check"]), version).unwrap();
         let inputs = object(r#"{"tag":"t"}"#);
-        let start = Action::StartRun { run: w.new_run(), process: "leave".to_owned(), version, inputs, test: false };
+        let start =
+            WriteAction::StartRun { run: w.new_run(), process: "leave".to_owned(), version, inputs, test: false };
         w.write(&named("mira"), start).unwrap();
     }
     assert_eq!(work(&w, &named("checker")), ["leave check", "open check"]);
@@ -259,7 +260,7 @@ fn a_removed_agent_can_only_give_its_step_back() {
     let claim = w.claim(&named("bot"), run, "check").unwrap();
     bind(&mut w, restricted());
     assert_eq!(w.submit(&named("bot"), &claim, good()).unwrap_err().code, Code::Forbidden);
-    w.write(&named("bot"), Action::GiveBack { token: token(&claim), note: None, pause: Span(0) }).unwrap();
+    w.write(&named("bot"), WriteAction::GiveBack { token: token(&claim), note: None, pause: Span(0) }).unwrap();
 }
 
 #[test]

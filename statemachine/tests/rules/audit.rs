@@ -1,7 +1,7 @@
 //! The audit log of a shard, and the journal as auditors see it.
 
 use agentprocess::time::Span;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{AuditKey, Caller, ClientInfo};
 use quorate_statemachine::shard::audit::{journal_part, log_page};
 
@@ -31,8 +31,8 @@ fn the_log_has_starts_and_the_acts_of_people() {
     w.advance(Span(1000));
     w.decide(&rita, run, "look", approved()).unwrap();
     let other = w.start(&olga, "p", "{}").unwrap();
-    w.write(&olga, Action::Cancel { run: other, reason: "r".to_owned() }).unwrap();
-    w.write(&olga, Action::Cancel { run: other, reason: "r".to_owned() }).unwrap_err();
+    w.write(&olga, WriteAction::Cancel { run: other, reason: "r".to_owned() }).unwrap();
+    w.write(&olga, WriteAction::Cancel { run: other, reason: "r".to_owned() }).unwrap_err();
     let all = ["a1 started", "rita approved", "olga started", "olga cancelled"];
     assert_eq!(log(&w, AuditKey::default(), 9), (all.map(str::to_owned).to_vec(), None));
     // Entries with the same time are on several pages.

@@ -2,7 +2,7 @@
 
 use agentprocess::json::Value;
 use agentprocess::time::Span;
-use quorate_proto::shard::{Action, Decide, Decision, ShardCommand, Submission};
+use quorate_proto::shard::{Decide, Decision, ShardCommand, Submission, WriteAction};
 use quorate_proto::{Caller, Claim, Code, Outcome, Reply, RunId};
 use quorate_statemachine::shard::read;
 
@@ -41,7 +41,7 @@ fn world(advisory: bool) -> (World, RunId) {
 
 /// Makes a call with an evaluation: a probability, an empty text if the evaluator did not answer, or `None` for the first
 /// proposal.
-fn evaluated(w: &mut World, by: &Caller, request: &str, action: Action, probability: Option<&str>) -> Outcome {
+fn evaluated(w: &mut World, by: &Caller, request: &str, action: WriteAction, probability: Option<&str>) -> Outcome {
     let mut command = w.write_command(by, request, action);
     if let ShardCommand::Write { write, .. } = &mut command {
         write.evaluation = probability.map(evaluation);
@@ -52,7 +52,7 @@ fn evaluated(w: &mut World, by: &Caller, request: &str, action: Action, probabil
 fn submit(w: &mut World, claim: &Claim, request: &str, probability: Option<&str>) -> Outcome {
     // The arguments of a real call contain the request id, too.
     let work = submission(r#"{"n":1}"#, request, None);
-    let action = Action::Submit { token: token(claim), submission: work };
+    let action = WriteAction::Submit { token: token(claim), submission: work };
     evaluated(w, &crate::support::agent(&claim.holder), request, action, probability)
 }
 
@@ -62,7 +62,7 @@ fn complete(w: &mut World, by: &Caller, run: RunId, step: &str, probability: Opt
     let request = format!("request {}", w.next_number());
     let decision = Decision::Completed(submission(r#"{"n":1}"#, &request, None));
     let decide = Decide { run, work_item: text(&item, "id"), snapshot: text(&item, "snapshot"), decision };
-    evaluated(w, by, &request, Action::Decide(Box::new(decide)), probability)
+    evaluated(w, by, &request, WriteAction::Decide(Box::new(decide)), probability)
 }
 
 fn verdict(of: &Value) -> String {
@@ -171,7 +171,7 @@ fn a_person_completes_with_other_work_or_the_run_is_cancelled() {
     let run = w.start(&a1(), "p", "{}").unwrap();
     let claim = w.claim(&a1(), run, "a").unwrap();
     submit(&mut w, &claim, "y", Some("0.6")).unwrap();
-    w.write(&olga(), Action::Cancel { run, reason: "No.".to_owned() }).unwrap();
+    w.write(&olga(), WriteAction::Cancel { run, reason: "No.".to_owned() }).unwrap();
     assert_eq!(at(&w.view(run), "workItems").to_string(), "[]");
 }
 
@@ -280,10 +280,10 @@ fn other_calls_wait_during_an_evaluation_but_the_run_can_end() {
     submit(&mut w, &claim, "x", None).unwrap();
     assert_eq!(refused(submit(&mut w, &claim, "y", None)).0, Code::Retry);
     assert_eq!(refused(submit(&mut w, &claim, "y", Some("0.95"))).0, Code::Retry);
-    let renew = Action::Renew { token: token(&claim), progress: None, key: 1 };
+    let renew = WriteAction::Renew { token: token(&claim), progress: None, key: 1 };
     assert_eq!(refused(w.write(&a1(), renew.clone())).0, Code::Retry);
     assert_eq!(refused(w.write_as(&a1(), "x", renew.clone())).0, Code::Retry, "another call with the same id");
-    let escalate = Action::Escalate { token: token(&claim), note: "Help.".to_owned(), may_have_members: true };
+    let escalate = WriteAction::Escalate { token: token(&claim), note: "Help.".to_owned(), may_have_members: true };
     assert_eq!(refused(w.write(&a1(), escalate)).0, Code::Retry);
     w.advance(CHECK_TIME);
     w.write(&a1(), renew).unwrap();
@@ -292,7 +292,7 @@ fn other_calls_wait_during_an_evaluation_but_the_run_can_end() {
     let run = w.start(&a1(), "p", "{}").unwrap();
     let claim = w.claim(&a1(), run, "a").unwrap();
     submit(&mut w, &claim, "z", None).unwrap();
-    w.write(&olga(), Action::Cancel { run, reason: "No.".to_owned() }).unwrap();
+    w.write(&olga(), WriteAction::Cancel { run, reason: "No.".to_owned() }).unwrap();
     assert_eq!(refused(submit(&mut w, &claim, "z", Some("0.95"))).1, ["run_ended"]);
 }
 
@@ -305,7 +305,7 @@ fn a_decision_with_an_old_snapshot_frees_its_item() {
     let item = w.item(run, "t");
     let decide = |snapshot: &str| {
         let (work_item, snapshot) = (text(&item, "id"), snapshot.to_owned());
-        Action::Decide(Box::new(Decide { run, work_item, snapshot, decision: Decision::Completed(good()) }))
+        WriteAction::Decide(Box::new(Decide { run, work_item, snapshot, decision: Decision::Completed(good()) }))
     };
     let current = decide(&text(&item, "snapshot"));
     evaluated(&mut w, &rita(), "y", current.clone(), None).unwrap();

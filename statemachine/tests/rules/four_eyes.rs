@@ -5,7 +5,7 @@ mod second_person;
 use agentprocess::time::{Span, Timestamp};
 use agentprocess::{Assignee, DataPath, FieldType, Target};
 use quorate_proto::bindings::{Exclusion, InstallRules, RunRules};
-use quorate_proto::shard::{Action, Decide, Decision, ShardCommand};
+use quorate_proto::shard::{Decide, Decision, ShardCommand, WriteAction};
 use quorate_proto::{
     Assigned, Caller, Code, Grant, InboxQuery, Outcome, PageSize, Reassign, RunId, StuckCause, StuckList, WorkItemId,
 };
@@ -74,7 +74,7 @@ fn ask(w: &mut World, requester: &Caller, manager: &str) -> RunId {
 }
 
 fn reassign(w: &mut World, by: &Caller, item: WorkItemId, to: Assigned) -> Outcome {
-    w.write(by, Action::Reassign(Box::new(Reassign { item, to, reason: "r".to_owned(), announced: 1 })))
+    w.write(by, WriteAction::Reassign(Box::new(Reassign { item, to, reason: "r".to_owned(), announced: 1 })))
 }
 
 fn hand_over(w: &mut World, person: &str, deputy: Assigned) {
@@ -179,7 +179,7 @@ fn neither_a_typed_manager_nor_a_reassignment_gets_around_the_rule() {
     assert_eq!(refused(reassign(&mut w, &sam, first(run), address("friend"))).0, Code::Forbidden);
     reassign(&mut w, &olga(), first(run), Assigned::Group("g_rev".to_owned())).unwrap();
     assert_excluded(&mut w, &sam, run, "a");
-    assert_eq!(refused(w.write(&sam, Action::TakeItem { item: first(run) })).0, Code::Forbidden);
+    assert_eq!(refused(w.write(&sam, WriteAction::TakeItem { item: first(run) })).0, Code::Forbidden);
     for to in [address("Sam"), Assigned::Identity("sam".to_owned())] {
         assert_eq!(refused(reassign(&mut w, &olga(), first(run), to)).1, ["excluded"]);
     }
@@ -231,8 +231,8 @@ fn a_deputy_group_approves_without_the_requester_until_somebody_reassigns() {
     let run = ask(&mut w, &sam, "kim");
     hand_over(&mut w, "kim", Assigned::Group("g_rev".to_owned()));
     assert_excluded(&mut w, &sam, run, "a");
-    w.write(&member("lee"), Action::TakeItem { item: first(run) }).unwrap();
-    w.write(&member("lee"), Action::ReleaseItem { item: first(run) }).unwrap();
+    w.write(&member("lee"), WriteAction::TakeItem { item: first(run) }).unwrap();
+    w.write(&member("lee"), WriteAction::ReleaseItem { item: first(run) }).unwrap();
     assert_excluded(&mut w, &sam, run, "a");
     reassign(&mut w, &olga(), first(run), address("sam")).unwrap();
     w.decide(&sam, run, "a", approved()).unwrap();
@@ -242,7 +242,8 @@ fn a_deputy_group_approves_without_the_requester_until_somebody_reassigns() {
 fn a_taken_item_is_for_one_member_and_never_leaves_the_group() {
     let (mut w, kim, lee) = (world_at(3), member("kim"), member("lee"));
     let run = w.start(&agent("a1"), "chain", "{}").unwrap();
-    let (take, release) = (|| Action::TakeItem { item: first(run) }, || Action::ReleaseItem { item: first(run) });
+    let (take, release) =
+        (|| WriteAction::TakeItem { item: first(run) }, || WriteAction::ReleaseItem { item: first(run) });
     assert_eq!(refused(w.write(&olga(), take())).0, Code::Forbidden);
     assert_eq!(refused(w.write(&kim, release())).1, ["not_taken"]);
     w.write(&kim, take()).unwrap();
@@ -264,17 +265,17 @@ fn a_taken_item_is_for_one_member_and_never_leaves_the_group() {
 fn a_taken_task_that_returns_from_its_check_can_still_be_released() {
     let (mut w, kim) = (world_at(3), member("kim"));
     let run = w.start(&agent("a1"), "task", "{}").unwrap();
-    w.write(&kim, Action::TakeItem { item: first(run) }).unwrap();
+    w.write(&kim, WriteAction::TakeItem { item: first(run) }).unwrap();
     let (work_item, snapshot) = (first(run).to_string(), text(&w.item(run, "a"), "snapshot"));
     let decide = Decide { run, work_item, snapshot, decision: Decision::Completed(good()) };
-    let mut command = w.write_command(&kim, "unsure", Action::Decide(Box::new(decide)));
+    let mut command = w.write_command(&kim, "unsure", WriteAction::Decide(Box::new(decide)));
     w.apply(command.clone()).unwrap();
     if let ShardCommand::Write { write, .. } = &mut command {
         write.evaluation = Some(evaluation("0.7"));
     }
     w.apply(command).unwrap();
-    w.write(&olga(), Action::TakeItem { item: WorkItemId { run, number: 2 } }).unwrap();
+    w.write(&olga(), WriteAction::TakeItem { item: WorkItemId { run, number: 2 } }).unwrap();
     w.decide(&olga(), run, "a", Decision::Returned { note: "Again.".to_owned() }).unwrap();
-    w.write(&kim, Action::ReleaseItem { item: WorkItemId { run, number: 3 } }).unwrap();
+    w.write(&kim, WriteAction::ReleaseItem { item: WorkItemId { run, number: 3 } }).unwrap();
     assert_eq!(assignee(&mut w, run), "g_rev");
 }

@@ -6,7 +6,7 @@ use agentprocess::{FieldType, Next, Process, StepKind, Target};
 use proptest::prelude::*;
 use proptest::test_runner::{RngAlgorithm, TestRng, TestRunner};
 use quorate_proto::controls::{Gates, Need};
-use quorate_proto::shard::{Action, Decision};
+use quorate_proto::shard::{Decision, WriteAction};
 use quorate_proto::{Code, RunId};
 use quorate_statemachine::gates::prove;
 use quorate_statemachine::shard::verify;
@@ -189,7 +189,8 @@ impl Play<'_> {
             submission(if is_small { r#"{"n":100}"# } else { r#"{"n":101}"# }, "Done.", Some(&format!("s{route}")));
         let claim = w.claim(&agent("a"), run, &id).ok();
         let escalate = |w: &mut World| {
-            let action = |claim| Action::Escalate { token: token(claim), note: "?".to_owned(), may_have_members: true };
+            let action =
+                |claim| WriteAction::Escalate { token: token(claim), note: "?".to_owned(), may_have_members: true };
             claim.as_ref().map(|claim| w.write(&agent("a"), action(claim)).unwrap())
         };
         let outcome = if let Some(claim) = claim.as_ref().filter(|_| !escalates) {

@@ -4,7 +4,7 @@ use agentprocess::{FieldType, Process, Target};
 use quorate_proto::bindings::{Exclusion, InstallRules, Principal, RunRules};
 use quorate_proto::condition::Condition;
 use quorate_proto::controls::{Gates, InvolvedPeople, Need};
-use quorate_proto::shard::{Action, Decision, ShardCommand};
+use quorate_proto::shard::{Decision, ShardCommand, WriteAction};
 use quorate_proto::{Assigned, Caller, Code, Grant, Outcome, RunId, StuckCause, StuckList};
 use quorate_statemachine::gates::{prove, unchecked_routes};
 use quorate_statemachine::replay;
@@ -61,7 +61,7 @@ fn report(w: &mut World, by: &Caller, run: RunId, difference: u32, next: &str) -
 
 fn escalate(w: &mut World, run: RunId) {
     let claim = w.claim(&agent("a"), run, "match").unwrap();
-    let action = Action::Escalate { token: token(&claim), note: "Help.".to_owned(), may_have_members: true };
+    let action = WriteAction::Escalate { token: token(&claim), note: "Help.".to_owned(), may_have_members: true };
     w.write(&agent("a"), action).unwrap();
 }
 

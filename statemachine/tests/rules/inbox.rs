@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use agentprocess::FieldType;
 use agentprocess::time::Timestamp;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Caller, Inbox, InboxQuery};
 use quorate_statemachine::shard::inbox::inbox;
 use quorate_statemachine::store::{Fatal, Read, Row};
@@ -105,7 +105,7 @@ fn an_item_says_what_happened_before() {
     let stuck = w.start(&a1, "work", "{}").unwrap();
     let claim = w.claim(&a1, stuck, "a").unwrap();
     let note = format!("The list\n does not answer. {}", "x".repeat(500));
-    w.write(&a1, Action::Escalate { token: crate::support::token(&claim), note, may_have_members: true }).unwrap();
+    w.write(&a1, WriteAction::Escalate { token: crate::support::token(&claim), note, may_have_members: true }).unwrap();
     let item = read(&w, &query(&person("olga", &["g_ops"]), "", ALL)).items.remove(0);
     let escalation = item.escalation.unwrap();
     assert!(escalation.note.starts_with("The list does not answer. xxx") && escalation.note.chars().count() == 200);

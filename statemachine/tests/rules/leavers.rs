@@ -3,7 +3,7 @@
 use agentprocess::Assignee;
 use quorate_proto::bindings::Principal;
 use quorate_proto::controls::Gates;
-use quorate_proto::shard::{Action, ShardCommand};
+use quorate_proto::shard::{ShardCommand, WriteAction};
 use quorate_proto::{Assigned, Caller, Code, Grant, Query, QueryAnswer, Reassign, RunId, RunSearch, WorkItemId};
 use quorate_statemachine::shard::access::may_read;
 use quorate_statemachine::shard::{query, read, verify};
@@ -62,9 +62,9 @@ fn a_member_keeps_a_taken_item_when_her_address_changes() {
     let (mut w, run) = with_run();
     w.decide(&person("mira", &[]), run, "own", approved()).unwrap();
     let (kim, item) = (person("kim", &["g_rev"]), WorkItemId { run, number: 2 });
-    w.write(&kim, Action::TakeItem { item }).unwrap();
-    w.write(&renamed(kim.clone()), Action::ReleaseItem { item }).unwrap();
-    w.write(&kim, Action::TakeItem { item }).unwrap();
+    w.write(&kim, WriteAction::TakeItem { item }).unwrap();
+    w.write(&renamed(kim.clone()), WriteAction::ReleaseItem { item }).unwrap();
+    w.write(&kim, WriteAction::TakeItem { item }).unwrap();
     let next = Caller { id: "u9".to_owned(), ..kim.clone() };
     assert_eq!(refused(w.decide(&next, run, "lead", approved())).0, Code::Forbidden);
     w.decide(&renamed(kim), run, "lead", approved()).unwrap();
@@ -77,7 +77,7 @@ fn only_an_owner_shows_a_restricted_run_to_a_group_and_can_undo_that() {
         (person("hana", &[]), person("sam", &["g_staff"]), Assigned::Group("g_staff".to_owned()));
     let pass = |to: &Assigned| {
         let item = WorkItemId { run, number: 1 };
-        Action::Reassign(Box::new(Reassign { item, to: to.clone(), reason: "r".to_owned(), announced: 1 }))
+        WriteAction::Reassign(Box::new(Reassign { item, to: to.clone(), reason: "r".to_owned(), announced: 1 }))
     };
     let mira = Assigned::Person("mira@example.com".to_owned());
     assert_eq!(refused(w.write(&person("mira", &[]), pass(&staff))).0, Code::Forbidden);
@@ -85,7 +85,7 @@ fn only_an_owner_shows_a_restricted_run_to_a_group_and_can_undo_that() {
     assert!(!reads(&w, &clerk, run));
 
     let reader = Box::new(Principal::Group("g_staff".to_owned()));
-    let remove = Action::RemoveReader { run, reader, reason: "A mistake.".to_owned() };
+    let remove = WriteAction::RemoveReader { run, reader, reason: "A mistake.".to_owned() };
     w.write(&hana, pass(&staff)).unwrap();
     assert_eq!(refused(w.write(&hana, remove.clone())).1, ["has_work"]);
     w.write(&hana, pass(&mira)).unwrap();
@@ -113,7 +113,7 @@ fn a_new_key_with_an_old_name_reads_no_run_of_another_process() {
 #[test]
 fn owners_are_told_of_overdue_steps_and_of_requests_to_stop() {
     let (mut w, run) = with_run();
-    w.write(&person("mira", &[]), Action::RequestStop { run, reason: "Twice.".to_owned() }).unwrap();
+    w.write(&person("mira", &[]), WriteAction::RequestStop { run, reason: "Twice.".to_owned() }).unwrap();
     w.advance(minutes(61));
     w.tick();
     let mut notices = read::notices(&w.store, 0, 99).unwrap();

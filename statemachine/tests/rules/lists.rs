@@ -1,7 +1,7 @@
 //! Lists, files, versions, the cap on run data, and the separation of organizations.
 
 use agentprocess::{FieldType, Target};
-use quorate_proto::shard::{Action, ShardCommand};
+use quorate_proto::shard::{ShardCommand, WriteAction};
 use quorate_proto::{Caller, Code, FileId, PageSize, Reply, RunFilter, RunState, ShardedId};
 use quorate_statemachine::shard::backlog::{Backlog, Backlogs};
 use quorate_statemachine::shard::{data, read};
@@ -130,7 +130,7 @@ fn another_organization_sees_nothing() {
     let stranger = Caller { org: "other".to_owned(), ..a1() };
     assert_eq!(read::get_run(&w.store, &w.machine.definitions, "other", run, w.at).unwrap(), None);
     let unknown = w.new_run();
-    let claim = |run| Action::Claim { run, step: "a".to_owned(), key: 1 };
+    let claim = |run| WriteAction::Claim { run, step: "a".to_owned(), key: 1 };
     let foreign = w.write(&stranger, claim(run)).unwrap_err();
     assert_eq!((foreign.code, &foreign), (Code::NotFound, &w.write(&stranger, claim(unknown)).unwrap_err()));
     assert_eq!(w.start(&stranger, "p", "{}").unwrap_err().code, Code::NotFound);
@@ -145,7 +145,7 @@ fn a_file_needs_all_chunks_and_never_changes() {
     // R/F-01, R/F-04, R/I-01
     let mut w = World::new(&[]);
     let file = FileId(ShardedId { shard: 0, random: [9; 10] });
-    let upload = || Action::Upload {
+    let upload = || WriteAction::Upload {
         file,
         file_name: "report.pdf".to_owned(),
         content_type: "application/pdf".to_owned(),
@@ -249,8 +249,13 @@ fn a_run_keeps_its_version() {
     w.install(&second, 2).unwrap();
     assert_eq!(w.state(run, "t"), "waiting");
     let newer = w.new_run();
-    let start =
-        |version| Action::StartRun { run: newer, process: "p".to_owned(), version, inputs: object("{}"), test: false };
+    let start = |version| WriteAction::StartRun {
+        run: newer,
+        process: "p".to_owned(),
+        version,
+        inputs: object("{}"),
+        test: false,
+    };
     assert_eq!(refused(w.write(&a1(), start(9))).0, Code::NotFound);
     w.write(&a1(), start(2)).unwrap();
     assert_eq!(w.state(newer, "other"), "ready");
@@ -317,8 +322,8 @@ fn a_version_shows_its_own_order_of_fields() {
         let caller = Caller { org: org.to_owned(), ..a1() };
         let run = w.new_run();
         let inputs = object("{}");
-        w.write(&caller, Action::StartRun { run, process: "p".to_owned(), version, inputs, test: false }).unwrap();
-        let claimed = w.write(&caller, Action::Claim { run, step: "a".to_owned(), key: 1 }).unwrap();
+        w.write(&caller, WriteAction::StartRun { run, process: "p".to_owned(), version, inputs, test: false }).unwrap();
+        let claimed = w.write(&caller, WriteAction::Claim { run, step: "a".to_owned(), key: 1 }).unwrap();
         let Reply::Claimed { revision, claim } = claimed else { panic!("{claimed:?}") };
         let view = read::claim_view(&w.store, &w.machine.definitions, &revision, &claim).unwrap().unwrap();
         let output = at(at(&view, "step"), "output").as_object().unwrap();
@@ -344,7 +349,7 @@ fn ready_and_stuck_steps_are_counted_by_process() {
     assert_eq!(of("idle"), Backlog::default());
     assert_eq!(
         of("late"),
-        Backlog { ready: 1, oldest: Some(first), stuck: [1, 0, 0, 0, 0, 0, 0, 0], unsettled_calls: 0 }
+        Backlog { ready: 1, oldest: Some(first), stuck: [1, 0, 0, 0, 0, 0, 0, 0], unreconciled_calls: 0 }
     );
-    assert_eq!(of("p"), Backlog { ready: 2, oldest: Some(w.at), stuck: [0; 8], unsettled_calls: 0 });
+    assert_eq!(of("p"), Backlog { ready: 2, oldest: Some(w.at), stuck: [0; 8], unreconciled_calls: 0 });
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use agentprocess::json::Value;
 use agentprocess::time::{Span, Timestamp};
-use quorate_proto::shard::{Action, Decision, LastMessage, NoticeReceiver, Notification, ShardCommand};
+use quorate_proto::shard::{Decision, LastMessage, NoticeReceiver, Notification, ShardCommand, WriteAction};
 use quorate_proto::{RemindedRun, ReminderRefusal, Reply, RunId};
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::read;
@@ -128,7 +128,7 @@ fn test_runs_and_work_for_agents_tell_nobody() {
     let mut w = review(Some(HOUR));
     let run = w.new_run();
     let inputs = crate::support::process::object("{}");
-    let action = Action::StartRun { run, process: "p".to_owned(), version: 1, inputs, test: true };
+    let action = WriteAction::StartRun { run, process: "p".to_owned(), version: 1, inputs, test: true };
     w.write(&crate::support::agent("a1"), action).unwrap();
     pass(&mut w, 60 * DAY);
     assert_eq!((notices(&w, run).len(), reminder_rows(&w)), (0, 0));

@@ -1,7 +1,7 @@
 //! Work items: who may decide them, and in which order refusals come.
 
 use agentprocess::{Assignee, DataPath, FieldType, Target};
-use quorate_proto::shard::{Action, Decide, Decision, Submission};
+use quorate_proto::shard::{Decide, Decision, Submission, WriteAction};
 use quorate_proto::{Caller, Code, Outcome, RunId};
 use quorate_statemachine::shard::read;
 
@@ -28,7 +28,7 @@ fn world(steps: Vec<agentprocess::Step>) -> (World, RunId) {
 
 fn send(w: &mut World, by: &Caller, run: RunId, item: &str, snapshot: &str, decision: Decision) -> Outcome {
     let (work_item, snapshot) = (item.to_owned(), snapshot.to_owned());
-    w.write(by, Action::Decide(Box::new(Decide { run, work_item, snapshot, decision })))
+    w.write(by, WriteAction::Decide(Box::new(Decide { run, work_item, snapshot, decision })))
 }
 
 fn empty() -> Submission {
@@ -94,9 +94,9 @@ fn an_operator_returns_or_completes_an_escalated_step() {
     let claim = w.claim(&a1(), run, "a").unwrap();
     let refusal = refused(w.submit(&a1(), &claim, submission("{}", "Done.", None)));
     let progress = Some("half".to_owned());
-    let renewed = w.write(&a1(), Action::Renew { token: crate::support::token(&claim), progress, key: 1 });
+    let renewed = w.write(&a1(), WriteAction::Renew { token: crate::support::token(&claim), progress, key: 1 });
     let Ok(quorate_proto::Reply::Renewed { claim }) = renewed else { panic!("{renewed:?}") };
-    let escalate = || Action::Escalate {
+    let escalate = || WriteAction::Escalate {
         token: crate::support::token(&claim),
         note: "blocked".to_owned(),
         may_have_members: true,
@@ -119,7 +119,11 @@ fn an_operator_returns_or_completes_an_escalated_step() {
     let claim = w.claim(&a1(), run, "a").unwrap();
     w.write(
         &a1(),
-        Action::Escalate { token: crate::support::token(&claim), note: "still".to_owned(), may_have_members: true },
+        WriteAction::Escalate {
+            token: crate::support::token(&claim),
+            note: "still".to_owned(),
+            may_have_members: true,
+        },
     )
     .unwrap();
     let expected = ["output.n: missing", "next: required, one of b, done", "reason: required"];
@@ -134,11 +138,12 @@ fn an_operator_returns_or_completes_an_escalated_step() {
 fn operators_are_notified_of_an_escalation_to_an_empty_group() {
     let (mut w, run) = world(vec![agent("a", one(1)), finish("done", "ok")]);
     let test = w.new_run();
-    let action = Action::StartRun { run: test, process: "p".to_owned(), version: 1, inputs: object("{}"), test: true };
+    let action =
+        WriteAction::StartRun { run: test, process: "p".to_owned(), version: 1, inputs: object("{}"), test: true };
     w.write(&a1(), action).unwrap();
     for run in [run, test] {
         let token = crate::support::token(&w.claim(&a1(), run, "a").unwrap());
-        w.write(&a1(), Action::Escalate { token, note: "blocked".to_owned(), may_have_members: false }).unwrap();
+        w.write(&a1(), WriteAction::Escalate { token, note: "blocked".to_owned(), may_have_members: false }).unwrap();
         assert_eq!(text(at(&w.item(run, "a"), "assignedTo"), "group"), "g_ops");
     }
     let outbox = read::outbox(&w.store, 0, 10).unwrap();
@@ -259,7 +264,7 @@ fn a_branch_step_without_an_assignee_ends_the_run() {
 fn of_all_people_only_operators_cancel_and_send_events() {
     // R/E-02, R/E-03, R/T-10
     let (mut w, run) = world(vec![task("t", role("reviewer"), one(1)), finish("done", "ok")]);
-    let cancel = || Action::Cancel { run, reason: "dup".to_owned() };
+    let cancel = || WriteAction::Cancel { run, reason: "dup".to_owned() };
     for by in [a1(), rita()] {
         assert_eq!(refused(w.write(&by, cancel())).0, Code::Forbidden);
     }

@@ -7,7 +7,7 @@ use agentprocess::time::Span;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
-use quorate_proto::shard::{Action, ShardCommand, Token};
+use quorate_proto::shard::{ShardCommand, Token, WriteAction};
 use quorate_proto::{CallerKind, Code, Entry, Outcome, StuckCause};
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::read;
@@ -89,14 +89,14 @@ fn execute_and_check(driver: &mut Driver, op: &Op) {
     let ShardCommand::Write { write, .. } = &command else { return };
     guarantees::check_no_timer_due(&after);
     match &write.action {
-        Action::Decide(decide) if outcome.is_ok() => {
+        WriteAction::Decide(decide) if outcome.is_ok() => {
             assert_eq!(write.caller.kind, CallerKind::Human, "people decide");
             if !driver.writes.iter().rev().skip(1).any(|(old, _)| *old == command) {
                 let snapshot = current_snapshot(&store, driver.world.at, decide.run);
                 assert_eq!(Some(&decide.snapshot), snapshot.as_ref(), "people decide: on a current snapshot");
             }
         }
-        Action::Submit { token, .. } | Action::Renew { token, .. } | Action::Escalate { token, .. }
+        WriteAction::Submit { token, .. } | WriteAction::Renew { token, .. } | WriteAction::Escalate { token, .. }
             if outcome.is_ok() && !driver.writes.iter().rev().skip(1).any(|(old, _)| *old == command) =>
         {
             let newest = claims.iter().rev().find(|c| c.run == token.run && c.step == token.step).unwrap();

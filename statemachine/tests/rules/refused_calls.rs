@@ -2,7 +2,7 @@
 
 use agentprocess::FieldType;
 use agentprocess::time::Span;
-use quorate_proto::shard::{Action, Decision, ShardCommand, Submission};
+use quorate_proto::shard::{Decision, ShardCommand, Submission, WriteAction};
 use quorate_proto::{Caller, Capacity, Code, FileId, Reply, RunId, ShardedId};
 use quorate_statemachine::shard::chunks::{CHUNKS_DELETED_PER_ENTRY_MAX, INCOMPLETE_FILE_TTL};
 use quorate_statemachine::shard::read;
@@ -14,9 +14,9 @@ fn a1() -> Caller {
     crate::support::agent("a1")
 }
 
-fn start(run: RunId, amount: u32) -> Action {
+fn start(run: RunId, amount: u32) -> WriteAction {
     let inputs = object(&format!(r#"{{"amount":{amount}}}"#));
-    Action::StartRun { run, process: "p".to_owned(), version: 1, inputs, test: false }
+    WriteAction::StartRun { run, process: "p".to_owned(), version: 1, inputs, test: false }
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn only_the_last_refused_submission_of_a_claim_is_stored() {
     let mut refuse_all = |w: &mut World| {
         for claim in &mut claims {
             assert_eq!(refused(w.submit(&a1(), claim, bad(100))).0, Code::NotAccepted);
-            let renewed = w.write(&a1(), Action::Renew { token: token(claim), progress: None, key: 1 });
+            let renewed = w.write(&a1(), WriteAction::Renew { token: token(claim), progress: None, key: 1 });
             let Ok(Reply::Renewed { claim: renewed }) = renewed else { panic!("{renewed:?}") };
             *claim = renewed;
             assert_eq!(refused(w.submit(&a1(), claim, bad(99))).0, Code::NotAccepted);
@@ -91,7 +91,7 @@ fn issues_that_a_reply_shows_stay() {
     let claim = w.claim(&a1(), run, "a").unwrap();
     refused(w.submit(&a1(), &claim, bad(3)));
     w.advance(crate::support::LEASE);
-    let second = w.write(&a1(), Action::Claim { run, step: "a".to_owned(), key: 1 });
+    let second = w.write(&a1(), WriteAction::Claim { run, step: "a".to_owned(), key: 1 });
     let Ok(Reply::Claimed { revision, claim }) = second else { panic!("{second:?}") };
     for _ in 0..2 {
         refused(w.submit(&a1(), &claim, bad(5)));
@@ -144,9 +144,9 @@ fn store_chunks(w: &mut World, file: FileId, count: u32) {
     }
 }
 
-fn upload(file: FileId, chunks: u32) -> Action {
+fn upload(file: FileId, chunks: u32) -> WriteAction {
     let (file_name, content_type) = ("f".to_owned(), "text/plain".to_owned());
-    Action::Upload { file, file_name, content_type, sha256: [0; 32], bytes: u64::from(chunks) * 1000, chunks }
+    WriteAction::Upload { file, file_name, content_type, sha256: [0; 32], bytes: u64::from(chunks) * 1000, chunks }
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use agentprocess::Assignee;
 use agentprocess::time::Span;
-use quorate_proto::shard::{Action, ShardCommand};
+use quorate_proto::shard::{ShardCommand, WriteAction};
 use quorate_proto::{
     Assigned, AuditKey, Caller, Code, Outcome, Reassign, RunId, StuckCause, StuckList, WorkFilter, WorkItemId, WorkKey,
 };
@@ -51,7 +51,7 @@ fn address(name: &str) -> Assigned {
 fn reassign(w: &mut World, by: &str, run: RunId, to: &str, announced: u32) -> Outcome {
     let change =
         Reassign { item: WorkItemId { run, number: 1 }, to: address(to), reason: "Left.".to_owned(), announced };
-    w.write(&named(by), Action::Reassign(Box::new(change)))
+    w.write(&named(by), WriteAction::Reassign(Box::new(change)))
 }
 
 /// The kind and the receivers of each notice.
@@ -149,8 +149,8 @@ fn the_requester_asks_to_stop_and_is_told_the_answer() {
     let mut w = world();
     let run = w.start(&named("mira"), "p", "{}").unwrap();
     let (request, decline) = (
-        Action::RequestStop { run, reason: "Twice.".to_owned() },
-        Action::DeclineStop { run, reason: "No.".to_owned() },
+        WriteAction::RequestStop { run, reason: "Twice.".to_owned() },
+        WriteAction::DeclineStop { run, reason: "No.".to_owned() },
     );
     let asked = |w: &World| listed(w, &StuckList::Cause(StuckCause::StopRequested));
     assert_eq!(refused(w.write(&named("rita"), request.clone())).0, Code::Forbidden);
@@ -165,7 +165,7 @@ fn the_requester_asks_to_stop_and_is_told_the_answer() {
     w.write(&named("olga"), decline).unwrap();
     assert_eq!(asked(&w).len(), 0);
     w.write(&named("mira"), request).unwrap();
-    w.write(&named("olga"), Action::Cancel { run, reason: "As asked.".to_owned() }).unwrap();
+    w.write(&named("olga"), WriteAction::Cancel { run, reason: "As asked.".to_owned() }).unwrap();
     assert_eq!(asked(&w).len(), 0);
     let expected = [
         "stop_requested g_ops",
@@ -190,7 +190,7 @@ fn nobody_is_told_of_an_end_that_they_caused_or_at_feature_level_1() {
 fn a_request_to_stop_ends_with_its_run_in_a_shard_that_lacks_the_level() {
     let mut w = World::new(&[process("p", &[], vec![approve("r", role("reviewer"), 1, None), finish("done", "ok")])]);
     let run = w.start(&named("mira"), "p", "{}").unwrap();
-    w.write(&named("mira"), Action::RequestStop { run, reason: "Twice.".to_owned() }).unwrap();
+    w.write(&named("mira"), WriteAction::RequestStop { run, reason: "Twice.".to_owned() }).unwrap();
     w.decide(&named("rita"), run, "r", approved()).unwrap();
     assert_eq!(listed(&w, &StuckList::Cause(StuckCause::StopRequested)).len(), 0);
 }

@@ -1,7 +1,7 @@
 //! Deleted runs: what may be deleted, and late copies of old writes.
 
 use agentprocess::time::Span;
-use quorate_proto::shard::{Action, ReservedRequest, ShardCommand};
+use quorate_proto::shard::{ReservedRequest, ShardCommand, WriteAction};
 use quorate_proto::{Attempt, Reply, RequestCommand, RequestIdStatus, RequestReply, RunId};
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::retention::{ROWS_PER_ENTRY, deleted_runs};
@@ -28,11 +28,11 @@ fn only_runs_that_ended_long_ago_without_a_hold_are_deleted() {
     let (mut w, olga) = (world(), person("olga", &["g_ops"]));
     let [active, recent, held, old] = [0; 4].map(|_| w.start(&olga, "p", "{}").unwrap());
     for run in [held, old] {
-        w.write(&olga, Action::Cancel { run, reason: "r".to_owned() }).unwrap();
+        w.write(&olga, WriteAction::Cancel { run, reason: "r".to_owned() }).unwrap();
     }
-    w.write(&olga, Action::Hold { run: held, reason: "r".to_owned() }).unwrap();
+    w.write(&olga, WriteAction::Hold { run: held, reason: "r".to_owned() }).unwrap();
     w.advance(Span(DAY.0 - 1));
-    w.write(&olga, Action::Cancel { run: recent, reason: "r".to_owned() }).unwrap();
+    w.write(&olga, WriteAction::Cancel { run: recent, reason: "r".to_owned() }).unwrap();
     delete(&mut w, old);
     assert!(w.peek(old).is_some(), "a millisecond is missing");
     w.advance(Span(1));
@@ -51,7 +51,7 @@ fn a_long_run_is_deleted_a_little_at_a_time() {
     for n in 0..2 * ROWS_PER_ENTRY {
         w.event(&olga, run, "e", &format!(r#"{{"n":{n}}}"#)).unwrap();
     }
-    w.write(&olga, Action::Cancel { run, reason: "r".to_owned() }).unwrap();
+    w.write(&olga, WriteAction::Cancel { run, reason: "r".to_owned() }).unwrap();
     w.advance(DAY);
     let mut entries = 0;
     while !deleted_runs(&w.store, 1).unwrap().first().is_some_and(|(_, rest)| rest.is_free()) {
@@ -78,13 +78,14 @@ fn a_late_copy_of_an_old_write_does_not_take_effect() {
     ] {
         let mut w = world();
         let run = w.new_run();
-        let start = Action::StartRun { run, process: "p".to_owned(), version: 1, inputs: object("{}"), test: false };
+        let start =
+            WriteAction::StartRun { run, process: "p".to_owned(), version: 1, inputs: object("{}"), test: false };
         let ShardCommand::Write { write, .. } = w.write_command(&olga, "r1", start) else { unreachable!() };
         let start = ShardCommand::Write { id_status, write };
         let started = w.apply(start.clone());
         assert!(matches!(started, Ok(Reply::Run(_))), "{started:?}");
         assert_eq!(w.apply(start.clone()), started, "a copy gets the same reply");
-        w.write(&olga, Action::Cancel { run, reason: "r".to_owned() }).unwrap();
+        w.write(&olga, WriteAction::Cancel { run, reason: "r".to_owned() }).unwrap();
         w.advance(DAY);
         delete(&mut w, run);
         for _ in 0..2 {

@@ -1,7 +1,7 @@
 //! Running processes: claims, submissions, branches, events.
 
 use agentprocess::{FieldType, Target};
-use quorate_proto::shard::{Action, Decision};
+use quorate_proto::shard::{Decision, WriteAction};
 use quorate_proto::{Caller, Code};
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::store::Read as _;
@@ -143,7 +143,7 @@ fn branches_run_in_parallel_and_join() {
         snapshot: text(&old, "snapshot"),
         decision: Decision::Completed(good()),
     };
-    assert_eq!(refused(w.write(&rita, Action::Decide(Box::new(stale)))).0, Code::Stale);
+    assert_eq!(refused(w.write(&rita, WriteAction::Decide(Box::new(stale)))).0, Code::Stale);
     w.decide(&rita, run, "r", Decision::Completed(good())).unwrap();
     assert_eq!((w.state(run, "f").as_str(), w.state(run, "z").as_str()), ("done", "waiting"));
     w.decide(&fay, run, "z", rejected("again")).unwrap();
@@ -216,19 +216,19 @@ fn a_repeated_call_gets_its_original_reply() {
     let mut w = World::new(&[approval()]);
     let (a1, a2) = (agent("a1"), agent("a2"));
     let run = w.start(&a1, "approval", "{}").unwrap();
-    let claim = Action::Claim { run, step: "d".to_owned(), key: 1 };
+    let claim = WriteAction::Claim { run, step: "d".to_owned(), key: 1 };
     let first = w.write_as(&a1, "x", claim.clone());
     w.advance(crate::support::LEASE);
     assert_eq!(w.write_as(&a1, "x", claim.clone()), first);
     assert_eq!(refused(w.write_as(&a2, "x", claim)).1, ["request_id_reused"]);
     let renewed = w.claim(&a2, run, "d").unwrap();
-    let submit = Action::Submit { token: token(&renewed), submission: good() };
+    let submit = WriteAction::Submit { token: token(&renewed), submission: good() };
     let Ok(quorate_proto::Reply::Run(seen)) = w.write_as(&a2, "y", submit.clone()) else { panic!() };
     let original = w.run_at(&seen);
     w.decide(&person("rita", &["g_rev"]), run, "r", approved()).unwrap();
     assert_eq!(w.write_as(&a2, "y", submit), Ok(quorate_proto::Reply::Run(seen)));
     assert_eq!(w.run_at(&seen), original);
-    assert_eq!(refused(w.write_as(&a2, "y", Action::Cancel { run, reason: "r".to_owned() })).1, ["run_ended"]);
+    assert_eq!(refused(w.write_as(&a2, "y", WriteAction::Cancel { run, reason: "r".to_owned() })).1, ["run_ended"]);
 }
 
 #[test]
@@ -254,7 +254,7 @@ fn start_run_refuses_an_unknown_process_then_a_reused_request_id_then_the_inputs
     let fields = [("amount", FieldType::Number)];
     let mut w = World::new(&[process("p", &fields, vec![process::agent("a", one(1)), finish("done", "ok")])]);
     let (a1, good) = (agent("a1"), || process::object(r#"{"amount":1}"#));
-    let start = |run, process: &str, version, inputs| Action::StartRun {
+    let start = |run, process: &str, version, inputs| WriteAction::StartRun {
         run,
         process: process.to_owned(),
         version,

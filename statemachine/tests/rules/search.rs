@@ -2,7 +2,7 @@
 
 use agentprocess::FieldType;
 use agentprocess::time::{Span, Timestamp};
-use quorate_proto::shard::{Action, Decision, ShardCommand};
+use quorate_proto::shard::{Decision, ShardCommand, WriteAction};
 use quorate_proto::{Caller, Code, RunId, RunSearch, RunState, StuckCause, StuckList};
 use quorate_statemachine::shard::keys::{Facet, Key};
 use quorate_statemachine::shard::search::search_page;
@@ -54,7 +54,7 @@ fn runs_are_found_by_each_property_and_by_several() {
     let north = start(&mut w, &a1(), "q", r#"{"vendor":"North Tools GmbH","order":7}"#);
     w.work(&a1(), paper, "work");
     w.decide(&rita, paper, "check", approved()).unwrap();
-    w.write(&person("olga", &["g_ops"]), Action::Cancel { run: optics, reason: "r".to_owned() }).unwrap();
+    w.write(&person("olga", &["g_ops"]), WriteAction::Cancel { run: optics, reason: "r".to_owned() }).unwrap();
     let started = |run| w.peek(run).map(|view| text(crate::support::at(&view, "run"), "startedAt")).unwrap();
     let at = |run| Timestamp::parse(&started(run)).unwrap();
     let all = RunSearch::default();
@@ -171,8 +171,11 @@ fn a_step_is_stuck_while_agents_fail_to_complete_it() {
     for n in 1..=4 {
         let claim = w.claim(&a1(), refusing, "work").unwrap();
         assert_eq!(refused(w.submit(&a1(), &claim, bad())).0, Code::NotAccepted);
-        let escalate =
-            Action::Escalate { token: crate::support::token(&claim), note: "n".to_owned(), may_have_members: true };
+        let escalate = WriteAction::Escalate {
+            token: crate::support::token(&claim),
+            note: "n".to_owned(),
+            may_have_members: true,
+        };
         w.write(&a1(), escalate).unwrap();
         let expected = if n < 3 { vec![] } else { vec![(refusing, "work".to_owned(), format!("0 {n}"))] };
         assert_eq!(failing(&w), expected);
@@ -186,7 +189,7 @@ fn a_step_is_stuck_while_agents_fail_to_complete_it() {
     let of = |run, failures: &str| (run, "work".to_owned(), failures.to_owned());
     assert_eq!(failing(&w), [of(lost, "2 0"), of(refusing, "0 4")]);
     w.work(&a1(), lost, "work");
-    w.write(&person("olga", &["g_ops"]), Action::Cancel { run: refusing, reason: "r".to_owned() }).unwrap();
+    w.write(&person("olga", &["g_ops"]), WriteAction::Cancel { run: refusing, reason: "r".to_owned() }).unwrap();
     assert_eq!(failing(&w), []);
     assert!(!w.store.rows().any(|(key, _)| matches!(Key::decode(key), Some(Key::Stuck { .. }))), "a count remains");
 }
@@ -202,7 +205,7 @@ fn escalated_unclaimed_and_waiting_steps_are_listed() {
     assert_eq!(runs(&w, StuckList::Unclaimed { since }), [first]);
     assert_eq!(groups_with_work(&w.store, "o"), Ok(vec![]));
     let claim = w.claim(&a1(), first, "work").unwrap();
-    let escalate = Action::Escalate {
+    let escalate = WriteAction::Escalate {
         token: crate::support::token(&claim),
         note: "No answer.".to_owned(),
         may_have_members: true,
@@ -238,7 +241,7 @@ fn a_deleted_run_leaves_no_row_of_the_search() {
     w.claim(&a1(), run, "work").unwrap();
     w.advance(LEASE);
     w.tick();
-    w.write(&olga, Action::Cancel { run, reason: "r".to_owned() }).unwrap();
+    w.write(&olga, WriteAction::Cancel { run, reason: "r".to_owned() }).unwrap();
     w.advance(Span(1));
     assert_eq!(search(&w, "o", &by_text("paper"), 10), [run]);
     w.apply(ShardCommand::DeleteRuns { runs: vec![run], ended_for: Span(0) }).unwrap();

@@ -2,7 +2,7 @@
 
 use agentprocess::FieldType;
 use agentprocess::time::{Span, Timestamp};
-use quorate_proto::shard::{Action, ShardCommand};
+use quorate_proto::shard::{ShardCommand, WriteAction};
 use quorate_proto::{Command, Entry, InboxQuery, Reply, RunId, RunSearch};
 use quorate_statemachine::replay;
 use quorate_statemachine::replay::reindex::{self, RUNS_PER_TICK};
@@ -98,7 +98,7 @@ fn a_deleted_run_leaves_no_term() {
     tick(&mut w);
     let runs = vec![old, start(&mut w, "Krüger 川口工業")];
     for run in &runs {
-        w.write(&person("olga", &["g_ops"]), Action::Cancel { run: *run, reason: "r".to_owned() }).unwrap();
+        w.write(&person("olga", &["g_ops"]), WriteAction::Cancel { run: *run, reason: "r".to_owned() }).unwrap();
     }
     w.advance(Span(1));
     w.apply(ShardCommand::DeleteRuns { runs, ended_for: Span(0) }).unwrap();

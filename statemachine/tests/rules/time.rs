@@ -2,7 +2,7 @@
 
 use agentprocess::time::Timestamp;
 use agentprocess::{DataPath, FieldType, StepKind, Target};
-use quorate_proto::shard::{Action, ShardCommand};
+use quorate_proto::shard::{ShardCommand, WriteAction};
 use quorate_proto::{Caller, codec};
 use quorate_statemachine::shard::event::{Event, JournalRow};
 use quorate_statemachine::shard::keys::Key;
@@ -132,7 +132,8 @@ fn people_are_notified_once_of_an_overdue_step() {
     let mut w = World::new(&[process("p", &[], steps)]);
     let run = w.start(&a1(), "p", "{}").unwrap();
     let test = w.new_run();
-    let action = Action::StartRun { run: test, process: "p".to_owned(), version: 1, inputs: object("{}"), test: true };
+    let action =
+        WriteAction::StartRun { run: test, process: "p".to_owned(), version: 1, inputs: object("{}"), test: true };
     w.write(&a1(), action).unwrap();
     let item = &w.work_of(&a1(), None)[0];
     assert_eq!(text(item, "due"), w.at.plus(minutes(30)).to_string());
@@ -204,7 +205,7 @@ fn a_renewal_starts_a_new_lease_and_makes_the_old_token_stale() {
     let run = w.start(&a1(), "p", "{}").unwrap();
     let first = w.claim(&a1(), run, "a").unwrap();
     w.advance(minutes(4));
-    let renew = |claim, note: Option<&str>| Action::Renew {
+    let renew = |claim, note: Option<&str>| WriteAction::Renew {
         token: crate::support::token(claim),
         progress: note.map(str::to_owned),
         key: 1,
@@ -214,7 +215,7 @@ fn a_renewal_starts_a_new_lease_and_makes_the_old_token_stale() {
     assert_eq!(second.expires, w.at.plus(crate::support::LEASE));
     for action in [
         renew(&first, None),
-        Action::Submit { token: crate::support::token(&first), submission: crate::support::good() },
+        WriteAction::Submit { token: crate::support::token(&first), submission: crate::support::good() },
     ] {
         assert_eq!(refused(w.write(&a1(), action)).0, quorate_proto::Code::Stale);
     }

@@ -1,6 +1,6 @@
 //! What an organization uses is counted, and refused beyond its limits.
 
-use quorate_proto::shard::{Action, ShardCommand};
+use quorate_proto::shard::{ShardCommand, WriteAction};
 use quorate_proto::{Capacity, Code, FileId, Outcome, ReachedLimit, Reply, RunId, ShardedId, Usage, UsageLimit};
 use quorate_statemachine::shard::keys::Key;
 use quorate_statemachine::shard::usage::{self, delete_journal_rows, release, usage};
@@ -15,13 +15,13 @@ fn world() -> World {
     World::new(&[process("p", &[], vec![agent("a", one(1)), finish("done", "ok")])])
 }
 
-fn start(run: RunId, test: bool) -> Action {
-    Action::StartRun { run, process: "p".to_owned(), version: 1, inputs: object("{}"), test }
+fn start(run: RunId, test: bool) -> WriteAction {
+    WriteAction::StartRun { run, process: "p".to_owned(), version: 1, inputs: object("{}"), test }
 }
 
 fn upload(w: &mut World, request: &str, file: FileId) -> Outcome {
     let (file_name, content_type) = ("f".to_owned(), "text/plain".to_owned());
-    let action = Action::Upload { file, file_name, content_type, sha256: [1; 32], bytes: 5, chunks: 1 };
+    let action = WriteAction::Upload { file, file_name, content_type, sha256: [1; 32], bytes: 5, chunks: 1 };
     w.write_as(&crate::support::agent("a1"), request, action)
 }
 

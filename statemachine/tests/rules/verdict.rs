@@ -3,7 +3,7 @@
 use agentprocess::json::Number;
 use agentprocess::time::Timestamp;
 use agentprocess::{Check, Question, QuestionKind};
-use quorate_proto::{Answer, Evaluation, Thresholds};
+use quorate_proto::{Evaluation, EvaluatorAnswer, Thresholds};
 use quorate_statemachine::shard::verdict::{judge, rounded};
 
 fn number(text: &str) -> Number {
@@ -15,7 +15,7 @@ fn some(text: &str) -> Option<Number> {
 }
 
 /// Results of answers, and the verdict's issues. All questions ask `Q`.
-fn judged(kind: QuestionKind, answers: &[Answer]) -> Vec<String> {
+fn judged(kind: QuestionKind, answers: &[EvaluatorAnswer]) -> Vec<String> {
     let questions = vec![Question { ask: "Q".to_owned(), kind }];
     let each = answers.iter().map(|answer| {
         let thresholds = Thresholds { pass: number("0.9"), fail: None, confidence: number("0.8") };
@@ -37,7 +37,7 @@ fn judged(kind: QuestionKind, answers: &[Answer]) -> Vec<String> {
 #[test]
 fn yes_no_thresholds() {
     let judged = |pass: &str, fail: &str, answers: &[&str]| {
-        let answers: Vec<_> = answers.iter().map(|p| Answer::YesNo(number(p))).collect();
+        let answers: Vec<_> = answers.iter().map(|p| EvaluatorAnswer::YesNo(number(p))).collect();
         judged(QuestionKind::YesNo { pass: some(pass), fail: some(fail) }, &answers)
     };
     assert_eq!(judged("", "", &["0.9", "0.90", "0.89999"]), ["pass", "pass", "fail check: Q → no (0.9)"]);
@@ -57,7 +57,7 @@ fn choice_thresholds() {
         unsure: vec!["unclear".to_owned()],
         confidence: some(confidence),
     };
-    let answer = |name: &str, c: &str| Answer::Choice { name: name.to_owned(), confidence: number(c) };
+    let answer = |name: &str, c: &str| EvaluatorAnswer::Choice { name: name.to_owned(), confidence: number(c) };
     let answers = [
         answer("good", "0.8"),
         answer("good", "0.79"),
@@ -82,7 +82,7 @@ fn choice_thresholds() {
 fn rubric_thresholds() {
     let levels = ["None.", "One.", "Both."].map(str::to_owned).into();
     let kind = QuestionKind::Rubric { levels, pass: 1, confidence: some("0.8") };
-    let answer = |level, c: &str| Answer::Rubric { level, confidence: number(c) };
+    let answer = |level, c: &str| EvaluatorAnswer::Rubric { level, confidence: number(c) };
     let answers =
         [answer(2, "0.8"), answer(1, "0.8"), answer(0, "0.9"), answer(2, "0.6"), answer(0, "0.6"), answer(3, "1")];
     let expected = [
@@ -99,7 +99,7 @@ fn rubric_thresholds() {
 #[test]
 fn an_answer_of_another_kind_is_an_error() {
     let kind = QuestionKind::YesNo { pass: None, fail: None };
-    assert_eq!(judged(kind, &[Answer::Rubric { level: 1, confidence: number("1") }]), ["error"]);
+    assert_eq!(judged(kind, &[EvaluatorAnswer::Rubric { level: 1, confidence: number("1") }]), ["error"]);
 }
 
 #[test]

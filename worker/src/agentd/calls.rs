@@ -88,7 +88,7 @@ impl<'a> Calls<'a> {
         let called = self.connections.call(&tool, arguments, caller, children).await?;
         let is_recorded = matches!(called, CallReply::Recorded(_));
         let result = match called {
-            CallReply::Made(result) if caller.rules.need_permission(&tool) => result,
+            CallReply::Executed(result) if caller.rules.need_permission(&tool) => result,
             CallReply::Recorded(Recorded { result, .. }) => {
                 children.progress.log(&format!("the call of {path} is a retry, and gets the recorded result"));
                 result
@@ -100,7 +100,7 @@ impl<'a> Calls<'a> {
                 }
                 return Ok(CallToolResult::structured(json!(proposed)));
             }
-            CallReply::Made(_) | CallReply::Refused(_) | CallReply::Replayed(_) => return Ok(of_called(called)),
+            CallReply::Executed(_) | CallReply::Refused(_) | CallReply::Replayed(_) => return Ok(of_called(called)),
         };
         if result.outcome != Outcome::Done {
             self.failed = (!caller.rules.is_repeatable(path)).then(|| path.to_owned());

@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::calls::Calls;
 use self::endpoint::{Endpoint, SECRET_VARIABLE};
-use crate::answer::{Answer, Failure};
+use crate::answer::{Failure, StepResult};
 use crate::args::AgentdArgs;
 use crate::child::{self, Children, Output};
 use crate::exact;
@@ -111,7 +111,7 @@ impl Agentd {
         children: &Children,
         caller: &Caller<'_>,
         result: &mut String,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<StepResult, Failure> {
         let unfinished = |error: anyhow::Error| format!("The workflow did not finish: {error:#}");
         check_profile(workflow).map_err(|error| Failure::Escalate(unfinished(error)))?;
         let mut calls = Calls::new(caller, children);
@@ -144,7 +144,7 @@ impl Agentd {
         match (ending["status"].as_str(), &ending["output"]) {
             (Some("completed"), Value::Object(fields)) => {
                 *result = exact::to_string(&ending["output"]);
-                Answer::from_json(fields.clone())
+                StepResult::from_json(fields.clone())
             }
             (Some("completed"), other) => Err(Failure::Escalate(format!(
                 "The workflow must finish with an object that has output and summary, not with: {}",

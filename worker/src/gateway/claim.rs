@@ -110,7 +110,7 @@ impl<'a> Claim<'a> {
     /// A gateway that was frozen after its permit may wake up when a person has long said that the call did not happen.
     pub async fn send(&self, slot: &Slot<'_>, tool: &Tool, request: Request, caller: &Caller<'_>) -> CallResult {
         if !self.is_current().await {
-            return CallResult::new(Outcome::NotMade, "The claim may have ended, or has a newer token.");
+            return CallResult::new(Outcome::NotExecuted, "The claim may have ended, or has a newer token.");
         }
         let progress = self.agent.and_then(|agent| agent.progress.get());
         let may_write = caller.rules.need_permission(tool);
@@ -134,15 +134,20 @@ impl<'a> Claim<'a> {
     }
 
     /// Makes the first of the step's open actions.
-    pub async fn make(&self, open: &OpenAction, session: Option<&Session>, caller: &Caller<'_>) -> Result<(), Failure> {
+    pub async fn execute(
+        &self,
+        open: &OpenAction,
+        session: Option<&Session>,
+        caller: &Caller<'_>,
+    ) -> Result<(), Failure> {
         let missing = || Failure::Escalate(format!("The gateway has no accepted tool {}.", open.tool));
         let tool = self.gateway.accepted.by_path(&open.tool).ok_or_else(missing)?;
         let slot = self.gateway.pool.reserve(tool, session).await.map_err(Failure::temporary)?;
         let send = async |request| match self.enter(session, tool, true).await {
             Ok(()) => self.send(&slot, tool, request, caller).await,
-            Err(reason) => CallResult::new(Outcome::NotMade, reason),
+            Err(reason) => CallResult::new(Outcome::NotExecuted, reason),
         };
-        caller.make(open, Some(&slot.locate(tool)), send).await
+        caller.execute(open, Some(&slot.locate(tool)), send).await
     }
 }
 

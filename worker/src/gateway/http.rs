@@ -211,7 +211,7 @@ impl Endpoint {
             }
             ("tools/call", Some(Params { name, .. })) if self.gateway.has_tool(name) => {
                 if body.len() > CALL_BYTES_MAX {
-                    return tool_result(&message.id, &replies::not_made("Its arguments have more than 1 MiB."));
+                    return tool_result(&message.id, &replies::not_executed("Its arguments have more than 1 MiB."));
                 }
                 self.to_sdk(agent, parts, &body).await
             }

@@ -19,7 +19,7 @@ use crate::tools::{CallReply, CallResult, Caller, Holder, OpenAction, Outcome, T
 const RUNNING_PAUSE: Duration = Duration::from_millis(250);
 const STILL_RUNNING: &str = "Not done yet: the same call is running, and is not executed twice. Call it again for its result. \
     If it never ends, escalate the step.";
-pub const STILL_MAKING: &str =
+pub const STILL_EXECUTING: &str =
     "Not done yet: an action is running. Call make_actions again. If it never ends, escalate the step.";
 
 fn is_running(failure: &Failure) -> bool {
@@ -40,12 +40,12 @@ impl Gateway {
     #[expect(clippy::result_large_err, reason = "the error is the agent's reply, and is returned once per call")]
     async fn claim_of<'a>(&'a self, agent: &'a Agent, token: &str) -> Result<Claim<'a>, CallToolResult> {
         let claim = Claim::open(self, Some(agent), token).await;
-        let claim = claim.map_err(|error| replies::not_made(&replies::sentence(&error)))?;
+        let claim = claim.map_err(|error| replies::not_executed(&replies::sentence(&error)))?;
         let process = &claim.process;
         if self.args.process.contains(process) {
             return Ok(claim);
         }
-        Err(replies::not_made(&format!(
+        Err(replies::not_executed(&format!(
             "The gateway gives no tools to the process {process}. Its operator can add --process {process}."
         )))
     }
@@ -92,7 +92,7 @@ impl Gateway {
                     "The call was sent, and may have taken effect. {reason} Stop this work."
                 ));
             } else {
-                return replies::not_made(&replies::explain(failure));
+                return replies::not_executed(&replies::explain(failure));
             }
         }
     }
@@ -119,12 +119,12 @@ impl Gateway {
                 Some(slot) => slot,
                 None => match self.pool.reserve(tool, session.as_deref()).await {
                     Ok(slot) => slot,
-                    Err(reason) => return CallResult::new(Outcome::NotMade, reason),
+                    Err(reason) => return CallResult::new(Outcome::NotExecuted, reason),
                 },
             };
             // After the permit, so that a repeat gets its recorded result in any session.
             if let Err(reason) = claim.enter(session.as_deref(), tool, rules.need_permission(tool)).await {
-                return CallResult::new(Outcome::NotMade, reason);
+                return CallResult::new(Outcome::NotExecuted, reason);
             }
             was_sent.store(true, Ordering::Relaxed);
             claim.send(&slot, tool, request, caller).await
@@ -138,36 +138,36 @@ impl Gateway {
             CallReply::Recorded(_) => self.metrics.count_call(&tool.server, "repeated"),
             CallReply::Proposed(_) => self.metrics.count_call(&tool.server, "proposed"),
             CallReply::Refused(_) => self.metrics.count_call(&tool.server, "refused"),
-            CallReply::Made(_) | CallReply::Replayed(_) => (),
+            CallReply::Executed(_) | CallReply::Replayed(_) => (),
         }
     }
 
-    async fn make_action(&self, claim: &Claim<'_>, open: &OpenAction, caller: &Caller<'_>) -> Result<(), Failure> {
+    async fn execute_action(&self, claim: &Claim<'_>, open: &OpenAction, caller: &Caller<'_>) -> Result<(), Failure> {
         let session = match self.accepted.by_path(&open.tool) {
             Some(tool) => self.pool.session_of(&claim.holder, tool).map_err(Failure::temporary)?,
             None => None,
         };
-        claim.make(open, session.as_deref(), caller).await
+        claim.execute(open, session.as_deref(), caller).await
     }
 
     /// Several requests can do this at once, since the cluster lets each action begin only once.
-    pub(super) async fn make_actions(&self, agent: &Agent, token: &str) -> CallToolResult {
+    pub(super) async fn execute_actions(&self, agent: &Agent, token: &str) -> CallToolResult {
         let start = Instant::now();
         let claim = match self.claim_of(agent, token).await {
             Ok(claim) => claim,
             Err(refusal) => return refusal,
         };
         let caller = claim.caller();
-        if !caller.rules.make_actions() {
+        if !caller.rules.execute_actions() {
             return replies::error(
                 "This step executes no actions. A later step executes those that you have proposed.",
             );
         }
         for open in caller.open_actions() {
-            while let Err(failure) = Box::pin(self.make_action(&claim, &open, &caller)).await {
+            while let Err(failure) = Box::pin(self.execute_action(&claim, &open, &caller)).await {
                 // Another replica gets the next request.
                 if self.stopping.is_cancelled() && matches!(failure, Failure::Temporary { .. }) {
-                    return replies::text(STILL_MAKING);
+                    return replies::text(STILL_EXECUTING);
                 }
                 if !is_running(&failure) {
                     let advice = if matches!(failure, Failure::Temporary { .. }) {
@@ -182,7 +182,7 @@ impl Gateway {
                     ));
                 }
                 if !wait_for_running(start).await {
-                    return replies::text(STILL_MAKING);
+                    return replies::text(STILL_EXECUTING);
                 }
             }
         }

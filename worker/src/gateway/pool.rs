@@ -199,7 +199,7 @@ impl Slot<'_> {
         let needs_new_connection = match liveness {
             Liveness::Alive => false,
             // A refused connection or token affects each call. Status 500 may affect only this one.
-            Liveness::Doubtful => result.outcome == Outcome::NotMade,
+            Liveness::Doubtful => result.outcome == Outcome::NotExecuted,
             Liveness::Ended => {
                 self.connected.mark_lost();
                 true

@@ -25,7 +25,7 @@ use crate::answer::Failure;
 use crate::log::{log, shorten};
 use crate::replies;
 use crate::server::{CALL_TIMEOUT, CallError, invalid_result, request_id};
-use crate::tools::{Call, CallReply, CallResult, Caller, Holder, Outcome};
+use crate::tools::{CallReply, CallResult, Caller, Holder, Outcome, RequestedCall};
 use crate::{verdict, views};
 
 /// Maximum number of concurrent steps. The limits of the tool servers apply, too.
@@ -107,7 +107,7 @@ impl Gateway {
         let step = Step { gateway: self, claim: &claim, caller: claim.caller(), inputs };
         let work = async {
             let done = if claim.place.step == EXECUTE {
-                step.make(taken).await
+                step.execute(taken).await
             } else if session_log::is_record(step.inputs) {
                 step.end_session_record().await
             } else {
@@ -198,11 +198,11 @@ impl Step<'_> {
         let mut tool = self.gateway.pool.locate(tool);
         // The replica that was asked can have another file.
         tool.destination = self.inputs.destination.clone().or(tool.destination);
-        let call = Call { tool: path, arguments, may_write: true, listed: Some(&tool) };
-        match self.caller.call(call, async |_| CallResult::new(Outcome::NotMade, "")).await {
+        let call = RequestedCall { tool: path, arguments, may_write: true, listed: Some(&tool) };
+        match self.caller.call(call, async |_| CallResult::new(Outcome::NotExecuted, "")).await {
             Ok(CallReply::Proposed(_)) => Ok(None),
             Ok(CallReply::Refused(reason)) => Ok(Some(replies::without_step(&reason))),
-            Ok(CallReply::Made(_) | CallReply::Recorded(_) | CallReply::Replayed(_))
+            Ok(CallReply::Executed(_) | CallReply::Recorded(_) | CallReply::Replayed(_))
             | Err(Failure::Temporary { .. }) => {
                 Ok(Some("By the present bindings, this call only reads. Make it again.".to_owned()))
             }
@@ -217,10 +217,10 @@ impl Step<'_> {
         self.submit(if has_route { SESSION_RECORDED } else { REFUSED }, summary, json!({})).await
     }
 
-    async fn make(&self, taken: &ClaimAnswer) -> Result<&'static str, Failure> {
+    async fn execute(&self, taken: &ClaimAnswer) -> Result<&'static str, Failure> {
         let turn = CallSequencer { gateway: self.gateway, claim: self.claim, taken, inputs: self.inputs };
         for action in &self.caller.open_actions() {
-            Box::pin(turn.make(action, &self.caller)).await?;
+            Box::pin(turn.execute(action, &self.caller)).await?;
         }
         let actions = self.caller.list_actions().await?;
         let Some(done) = actions.iter().map(|listed| &listed.view).find(|action| action.state == "done") else {

@@ -17,7 +17,7 @@ use serde_json::{Map, Value, json};
 use tokio::time::timeout;
 
 use super::cluster::Agent;
-use super::in_claim::STILL_MAKING;
+use super::in_claim::STILL_EXECUTING;
 use super::portable::make_portable;
 use super::without_claim::CallOptions;
 use super::{ANSWER_TIMEOUT, Gateway, progress, tasks};
@@ -30,7 +30,7 @@ const AGAIN: &str = "quorate_again";
 const REASON: &str = "quorate_reason";
 const WITHDRAW_CALL: &str = "withdraw_call";
 const WAIT: &str = "wait_for_call";
-const MAKE: &str = "make_actions";
+const EXECUTE: &str = "make_actions";
 const WITHDRAW: &str = "withdraw_action";
 /// The query that leaves the protocol's tools out of the list. That saves tokens for an agent that does no steps.
 const WITHOUT_STEPS: &str = "tools=none";
@@ -58,7 +58,7 @@ fn own_tool(name: &'static str, description: &'static str, properties: Value, re
 impl Gateway {
     pub(super) fn has_tool(&self, name: &str) -> bool {
         self.accepted.tools.contains_key(name)
-            || [MAKE, WITHDRAW].contains(&name)
+            || [EXECUTE, WITHDRAW].contains(&name)
             || ([WAIT, WITHDRAW_CALL].contains(&name) && self.args.hold.is_some())
     }
 
@@ -85,7 +85,7 @@ impl Gateway {
         if has_steps {
             let description = "Executes the approved actions of your claimed step, which its extensions.tools.actions.make lists. \
                 Call it until it says that they are done, and then submit.";
-            all.push(own_tool(MAKE, description, json!({ CLAIM: claim_property() }), &[CLAIM]));
+            all.push(own_tool(EXECUTE, description, json!({ CLAIM: claim_property() }), &[CLAIM]));
             let properties = json!({ CLAIM: claim_property(), "action": { "type": "integer", "description": "The number of the action." } });
             all.push(own_tool(
                 WITHDRAW,
@@ -135,7 +135,7 @@ impl Handler {
         let (claim, options) = match (take(CLAIM), take(AGAIN), take(REASON)) {
             (Ok(claim), Ok(again), Ok(reason)) => (claim, CallOptions { again, reason, accepts_task }),
             (Err(refusal), ..) | (_, Err(refusal), _) | (.., Err(refusal)) => {
-                return replies::not_made(&refusal).into();
+                return replies::not_executed(&refusal).into();
             }
         };
         let arguments = Value::Object(arguments);
@@ -154,9 +154,9 @@ impl Handler {
             (WITHDRAW_CALL, ..) => {
                 Box::pin(gateway.withdraw_call(&agent, arguments["id"].as_str().unwrap_or_default())).await
             }
-            (MAKE, _, Some(token)) => {
-                let making = self.detached(async move { gateway.make_actions(&agent, &token).await });
-                timeout(ANSWER_TIMEOUT, making).await.unwrap_or_else(|_| replies::text(STILL_MAKING))
+            (EXECUTE, _, Some(token)) => {
+                let executing = self.detached(async move { gateway.execute_actions(&agent, &token).await });
+                timeout(ANSWER_TIMEOUT, executing).await.unwrap_or_else(|_| replies::text(STILL_EXECUTING))
             }
             (_, _, Some(token)) => Box::pin(gateway.withdraw_action(&agent, &token, &arguments["action"])).await,
             (_, _, None) => replies::error(format!("Pass the token of your claim in the argument {CLAIM}.")),

@@ -45,22 +45,22 @@ fn try_later(error: &CallError) -> Failure {
 }
 
 impl CallSequencer<'_> {
-    pub async fn make(&self, action: &OpenAction, caller: &Caller<'_>) -> Result<(), Failure> {
+    pub async fn execute(&self, action: &OpenAction, caller: &Caller<'_>) -> Result<(), Failure> {
         let start = Instant::now();
         loop {
             let has_session = self.session().await?.is_some();
-            let made = async {
+            let executed = async {
                 Box::pin(self.wait_for_turn(caller)).await?;
-                Box::pin(self.claim.make(action, self.session().await?.as_deref(), caller)).await
+                Box::pin(self.claim.execute(action, self.session().await?.as_deref(), caller)).await
             };
-            match made.await {
+            match executed.await {
                 // No other replica can make it, so the step is not given back.
                 Err(Failure::Temporary { note, pause }) if has_session => {
                     self.session().await?;
                     self.announce(&note).await;
                     self.wait_in_claim(&note, sleep(verdict::pause(start.elapsed(), pause))).await?;
                 }
-                made => return made,
+                executed => return executed,
             }
         }
     }
@@ -94,7 +94,7 @@ impl CallSequencer<'_> {
         let question = json!({
             "runId": self.claim.place.run,
             "returnedAt": returned.map_or("", |returned| &returned.at),
-            "followsSettlement": caller.rules.follow_settlement(),
+            "followsSettlement": caller.rules.follow_reconciliation(),
         });
         let mut announced = String::new();
         loop {

@@ -66,7 +66,7 @@ impl Gateway {
         let (start, path) = (Instant::now(), tool.path());
         let refuse = |reason: &str| {
             self.metrics.count_call(&tool.server, "refused");
-            CallToolResponse::from(replies::not_made(reason))
+            CallToolResponse::from(replies::not_executed(reason))
         };
         let Some(process) = self.args.hold.as_deref() else {
             return refuse("Claim a step, and pass its token in the argument quorate_claim.");
@@ -178,10 +178,10 @@ impl Gateway {
         loop {
             let result = match self.reserve_read(agent, checked, tool).await {
                 Ok(slot) => slot.send(tool, arguments, Map::new(), false, agent.progress.get()).await,
-                Err(reason) => return replies::not_made(&reason),
+                Err(reason) => return replies::not_executed(&reason),
             };
             // A tool server that has restarted has lost its session. The second try has a new one.
-            if result.outcome != Outcome::NotMade || result.pause.is_some() || !std::mem::take(&mut may_retry) {
+            if result.outcome != Outcome::NotExecuted || result.pause.is_some() || !std::mem::take(&mut may_retry) {
                 let answer = replies::of_result(result);
                 self.links.add(&checked.agent, &tool.server, &answer);
                 return answer;

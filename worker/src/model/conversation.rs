@@ -13,7 +13,7 @@ use super::rejection::Kind;
 use super::request::Request;
 use super::schema::Schemas;
 use super::{Model, context, links, reply};
-use crate::answer::{Answer, Failure};
+use crate::answer::{Failure, StepResult};
 use crate::child::Children;
 use crate::log::shorten;
 use crate::task::{Progress, Task, Usage};
@@ -87,7 +87,7 @@ impl<'a> Conversation<'a> {
         children: &Children,
         caller: &Caller<'_>,
         result: &mut String,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<StepResult, Failure> {
         let schemas = Schemas::new(task.claim.step.get());
         match self.messages.last() {
             None => self.open(task, &schemas, children, caller).await?,
@@ -120,7 +120,7 @@ impl<'a> Conversation<'a> {
     }
 
     /// People see the summary. The model may not mention that it has answered without a file.
-    fn with_unseen_files(&self, mut answer: Answer) -> Answer {
+    fn with_unseen_files(&self, mut answer: StepResult) -> StepResult {
         let unseen = self.files.unseen(self.dialect);
         if !unseen.is_empty() && !answer.summary.trim().is_empty() {
             let warning = format!("The model did not get {}.", shorten(&unseen.join(", "), SUMMARY_CHARS / 4));
@@ -169,7 +169,7 @@ impl<'a> Conversation<'a> {
         self.messages.push(json!({ "role": role, "content": text }));
     }
 
-    /// A call that was not made stays pending, so the model never learns of an outage.
+    /// A call that was not executed stays pending, so the model never learns of an outage.
     async fn call_tools(&mut self, children: &Children, caller: &Caller<'_>) -> Result<(), Failure> {
         while let Some(call) = self.pending.front().cloned() {
             self.check_call_budget(&children.progress)?;
@@ -199,7 +199,7 @@ impl<'a> Conversation<'a> {
         };
         let answer = self.connections.call(tool, arguments, caller, children).await?;
         match answer {
-            CallReply::Made(_) | CallReply::Replayed(_) => *self.usage.tools.entry(tool.path()).or_default() += 1,
+            CallReply::Executed(_) | CallReply::Replayed(_) => *self.usage.tools.entry(tool.path()).or_default() += 1,
             CallReply::Recorded(_) => {
                 self.unsent_calls += 1;
                 children.progress.log(&format!("the call of {name} is a retry, and gets the recorded result"));
@@ -219,8 +219,8 @@ impl<'a> Conversation<'a> {
 
     fn check_call_budget(&self, progress: &Progress) -> Result<(), Failure> {
         let earlier = self.used_before.tools.iter().map(|tool| tool.calls);
-        let made: u64 = earlier.chain(self.usage.tools.values().copied().map(u64::from)).sum();
-        if made + self.unsent_calls >= self.model.max_calls {
+        let executed: u64 = earlier.chain(self.usage.tools.values().copied().map(u64::from)).sum();
+        if executed + self.unsent_calls >= self.model.max_calls {
             return Err(over_budget(&format!("{} tool calls (--max-calls)", self.model.max_calls), progress));
         }
         Ok(())

@@ -79,7 +79,7 @@ pub fn parse_arguments(arguments: &Value) -> anyhow::Result<Value> {
 /// The model also gets errors as text, so that it can correct its call or escalate.
 pub fn message(called: CallReply, may_write: bool) -> String {
     match called {
-        CallReply::Made(result) => result_text(&result),
+        CallReply::Executed(result) => result_text(&result),
         CallReply::Recorded(recorded) => recorded_text(&recorded),
         CallReply::Refused(why) | CallReply::Replayed(Replayed::Failed(why) | Replayed::Refused(why)) => {
             format!("Error: {why}")

@@ -3,7 +3,7 @@
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 
-use crate::answer::{Answer, Failure, parse_object};
+use crate::answer::{Failure, StepResult, parse_object};
 
 const AMBIGUOUS: &str = "the answer is ambiguous: it has a result and `escalate`. Send only one of them";
 /// Maximum number of code fences that are searched in a reply.
@@ -68,7 +68,7 @@ fn fenced_objects(mut text: &str) -> Vec<&str> {
     objects
 }
 
-pub fn answer(mut fields: Map<String, Value>) -> Result<Answer, Failure> {
+pub fn answer(mut fields: Map<String, Value>) -> Result<StepResult, Failure> {
     if let Some(mut result) = fields.get("result").and_then(Value::as_object).cloned() {
         if let Some(beside) = fields.shift_remove("escalate").filter(|note| !is_blank(note)) {
             result.insert("escalate".into(), beside);
@@ -84,7 +84,7 @@ pub fn answer(mut fields: Map<String, Value>) -> Result<Answer, Failure> {
     } else if has_result {
         return Err(Failure::retry(AMBIGUOUS));
     }
-    Answer::from_json(fields)
+    StepResult::from_json(fields)
 }
 
 fn is_blank(value: &Value) -> bool {

@@ -33,7 +33,8 @@ enum Command {
     ///
     ///   "$QUORATE" actions make -- ./pay
     #[command(verbatim_doc_comment)]
-    Make {
+    #[command(name = "make")]
+    Execute {
         /// The program that executes one call
         #[arg(last = true, value_name = "PROGRAM")]
         program: Vec<OsString>,
@@ -45,6 +46,6 @@ pub async fn actions(ActionsArgs { command }: ActionsArgs) -> anyhow::Result<()>
     match command {
         Command::List => ask(&Question::List, &[]).await,
         Command::Withdraw { action } => ask(&Question::Withdraw(action), &[]).await,
-        Command::Make { program } => ask(&Question::Make { has_program: !program.is_empty() }, &program).await,
+        Command::Execute { program } => ask(&Question::Execute { has_program: !program.is_empty() }, &program).await,
     }
 }

@@ -61,7 +61,7 @@ pub(super) async fn ask(question: &Question, command: &[OsString]) -> anyhow::Re
             Instruction::Run(request) => {
                 let mut result = match start(command, &request) {
                     Ok(program) => finish(program, &request, &mut output).await?,
-                    Err(error) => CallResult::new(Outcome::NotMade, format!("{error:#}")),
+                    Err(error) => CallResult::new(Outcome::NotExecuted, format!("{error:#}")),
                 };
                 result.cut(RESULT_BYTES_MAX);
                 // The results of actions come back in one list.

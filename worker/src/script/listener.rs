@@ -9,8 +9,10 @@ use uuid::Uuid;
 use super::messages::{Ending, Fingerprint, Instruction, Lines, Question, Report, ScriptCall};
 use crate::answer::Failure;
 use crate::child::Children;
-use crate::tools::{Call, CallReply, CallResult, Caller, Connections, Outcome, Proposed, Recorded, Replayed, Request};
-use crate::{exact, making};
+use crate::tools::{
+    CallReply, CallResult, Caller, Connections, Outcome, Proposed, Recorded, Replayed, Request, RequestedCall,
+};
+use crate::{exact, executing};
 
 /// The exit status for a refused call: `EX_NOPERM` of sysexits.h.
 const REFUSED: u8 = 77;
@@ -73,7 +75,7 @@ impl<'a> Listener<'a> {
             Question::Call(call) => self.call(call, lines).await,
             Question::List => self.list().await,
             Question::Withdraw(action) => Ok(self.caller.withdraw(action).await?.map_or_default(refused)),
-            Question::Make { has_program } => self.make(has_program, lines).await,
+            Question::Execute { has_program } => self.execute(has_program, lines).await,
         }
     }
 
@@ -81,23 +83,23 @@ impl<'a> Listener<'a> {
         Ok(Ending { output: exact::to_string(&self.caller.list_actions().await?) + "\n", ..Ending::default() })
     }
 
-    async fn make(&mut self, has_program: bool, lines: &mut Lines) -> Result<Ending, Failure> {
+    async fn execute(&mut self, has_program: bool, lines: &mut Lines) -> Result<Ending, Failure> {
         let Self { caller, children, .. } = *self;
-        if caller.is_live() && !caller.rules.make_actions() {
+        if caller.is_live() && !caller.rules.execute_actions() {
             return Ok(refused("This step executes no actions. The bindings name such a step in made_in.".to_owned()));
         }
-        if !has_program && let Some(tool) = making::missing_tool(&mut self.connections, caller, children).await? {
+        if !has_program && let Some(tool) = executing::missing_tool(&mut self.connections, caller, children).await? {
             return Ok(lacks(&tool));
         }
         for open in caller.open_actions() {
-            if self.connections.make(&open, caller, children).await? {
+            if self.connections.execute(&open, caller, children).await? {
                 continue;
             }
             if !has_program {
                 return Ok(lacks(&open.tool));
             }
             children.progress.report(&format!("trying action {} with {}", open.action, open.tool));
-            caller.make(&open, None, async |request| run(request, lines).await.0).await?;
+            caller.execute(&open, None, async |request| run(request, lines).await.0).await?;
         }
         self.list().await
     }
@@ -123,14 +125,14 @@ impl<'a> Listener<'a> {
             self.outputs.extend(output);
             result
         };
-        caller.call(Call { tool: &tool, arguments, may_write: true, listed: None }, send).await.map(Some)
+        caller.call(RequestedCall { tool: &tool, arguments, may_write: true, listed: None }, send).await.map(Some)
     }
 
     async fn call(&mut self, call: ScriptCall, lines: &mut Lines) -> Result<Ending, Failure> {
         let (tool, discards_output, printed) = (call.tool.clone(), call.discards_output, self.outputs.len());
         let Some(attempt) = self.attempt(call, lines).await? else { return Ok(lacks(&tool)) };
         self.failed = None;
-        if let CallReply::Made(result) | CallReply::Recorded(Recorded { result, .. }) = &attempt
+        if let CallReply::Executed(result) | CallReply::Recorded(Recorded { result, .. }) = &attempt
             && result.outcome == Outcome::Failed
             && !self.caller.rules.is_repeatable(&tool)
         {
@@ -138,10 +140,10 @@ impl<'a> Listener<'a> {
         }
         Ok(match attempt {
             // No program has printed the result.
-            CallReply::Made(result) if self.outputs.len() == printed => {
+            CallReply::Executed(result) if self.outputs.len() == printed => {
                 Ending { status: result.exit_status(), output: result.text + "\n", note: None }
             }
-            CallReply::Made(result) => {
+            CallReply::Executed(result) => {
                 let is_overruled = result.status == Some(0) && result.outcome != Outcome::Done;
                 let note = is_overruled.then(|| format!("The output does not meet the rule of success of {tool}."));
                 Ending { status: result.exit_status(), output: String::new(), note }
@@ -173,7 +175,7 @@ impl<'a> Listener<'a> {
 /// Lets the command run its program. Also returns what the command will print.
 async fn run(request: Request, lines: &mut Lines) -> (CallResult, Option<Fingerprint>) {
     if lines.send(&Instruction::Run(request)).await.is_err() {
-        return (CallResult::new(Outcome::NotMade, "quorate call ended before it could start the program"), None);
+        return (CallResult::new(Outcome::NotExecuted, "quorate call ended before it could start the program"), None);
     }
     match lines.receive().await {
         Ok(Report { result, output }) => (result, Some(output)),

@@ -25,7 +25,8 @@ pub enum Question {
     List,
     /// Withdraws the proposal with this number, or all proposals.
     Withdraw(Option<u32>),
-    Make {
+    #[serde(rename = "Make")]
+    Execute {
         has_program: bool,
     },
 }

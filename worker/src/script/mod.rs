@@ -18,7 +18,7 @@ use serde::Serialize;
 pub use self::actions::{ActionsArgs, actions};
 pub use self::command::{CallArgs, call};
 use self::listener::{FailedCall, Listener};
-use crate::answer::{Answer, Crash, Failure, parse_object};
+use crate::answer::{Crash, Failure, StepResult, parse_object};
 use crate::child::{self, Children, Output};
 use crate::folder;
 use crate::task::{EarlierFile, Task};
@@ -62,7 +62,7 @@ impl Script {
         children: &Children,
         caller: &Caller<'_>,
         result: &mut String,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<StepResult, Failure> {
         let result_file = task.folder.with_extension("result.json");
         let mut calls = Listener::new(caller, children)
             .map_err(|error| Failure::Broken(format!("The worker cannot open a socket: {error}")))?;
@@ -119,7 +119,7 @@ impl Script {
         file: &Path,
         children: &Children,
         result: &mut String,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<StepResult, Failure> {
         let written = read_result(file, self.max_result).await;
         let written = written.map_err(|error| Failure::Undeliverable(format!("$QUORATE_RESULT: {error}")))?;
         let is_printed = written.is_empty();
@@ -134,7 +134,7 @@ impl Script {
             let advice = "\nIf the program prints other text, let it write its result to $QUORATE_RESULT.";
             Failure::Undeliverable(issues.concat() + if is_printed { advice } else { "" })
         })?;
-        Answer::from_json(fields)
+        StepResult::from_json(fields)
     }
 }
 

@@ -12,7 +12,7 @@ use rmcp::model::CallToolResult;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::caller::{Call, CallReply, Caller, Request};
+use super::caller::{CallReply, Caller, Request, RequestedCall};
 use super::definition;
 use super::outcome::{CallResult, Outcome};
 use super::rules::Rules;
@@ -69,7 +69,7 @@ impl Caller<'_> {
     }
 
     /// Records a proposal. Without an answer of a server, it gets the next number.
-    pub(super) fn note_proposal(&self, call: &Call, proposed: Option<Proposed>) -> CallReply {
+    pub(super) fn note_proposal(&self, call: &RequestedCall, proposed: Option<Proposed>) -> CallReply {
         let actions = &mut *self.actions();
         let proposed = proposed.unwrap_or(Proposed { action: actions.last_number + 1, is_done: false });
         actions.last_number = proposed.action;
@@ -140,7 +140,7 @@ impl Caller<'_> {
         let actions = self.actions();
         let mut listed = listed.unwrap_or_else(|| actions.proposals.clone());
         listed.retain(|ListedAction { view, .. }| {
-            view.made_in == self.place.step || (view.proposed_in == self.place.step && view.state == "proposed")
+            view.executed_in == self.place.step || (view.proposed_in == self.place.step && view.state == "proposed")
         });
         for ListedAction { view, json } in &mut listed {
             let Value::Object(fields) = json else { continue };
@@ -166,7 +166,7 @@ impl Caller<'_> {
     }
 
     /// Makes the first of the open actions. `listed` is its tool, unless a program makes it. Fails unless the next one may follow.
-    pub async fn make<F>(
+    pub async fn execute<F>(
         &self,
         OpenAction { action, tool }: &OpenAction,
         listed: Option<&Tool>,
@@ -181,11 +181,11 @@ impl Caller<'_> {
         }
         let recorded =
             self.rules.definitions().and_then(|definitions| definitions.get(tool)).cloned().map(views::to_value);
-        let schema = listed.map(|listed| definition::hash_for_making(listed, recorded.as_ref()));
+        let schema = listed.map(|listed| definition::hash_for_execution(listed, recorded.as_ref()));
         let is_bound = recorded.is_some_and(|recorded| recorded[Definition::DESTINATION].is_string());
         let destination = listed.filter(|_| is_bound).and_then(|listed| listed.destination.as_deref());
         if let Some((permit, arguments)) = self.journal.begin_action(*action, schema, destination).await? {
-            let call = Call { tool, arguments, may_write: true, listed };
+            let call = RequestedCall { tool, arguments, may_write: true, listed };
             let result = self.send(&call, Some(&permit), permit.key_argument.as_deref(), send).await?;
             // The server has kept the step with the agents, so it allows a repeat.
             if result.outcome != Outcome::Done {

@@ -44,7 +44,7 @@ pub enum Replayed {
     NoAnswer,
 }
 
-pub struct Call<'a> {
+pub struct RequestedCall<'a> {
     /// The tool, as `SERVER/TOOL`.
     pub tool: &'a str,
     pub arguments: Value,
@@ -66,7 +66,7 @@ pub struct Request {
 
 pub enum CallReply {
     /// The request was sent. The outcome is the one that the server has recorded.
-    Made(CallResult),
+    Executed(CallResult),
     /// The call repeats an earlier one, so nothing was sent.
     Recorded(Recorded),
     /// The call became a proposal, so nothing was sent.
@@ -134,11 +134,16 @@ impl<'a> Caller<'a> {
             return Ok(CallReply::Refused(reason));
         }
         let may_write = self.rules.need_permission(tool);
-        self.call(Call { tool: &path, arguments, may_write, listed: self.rules.tool_to_check(tool) }, send).await
+        self.call(RequestedCall { tool: &path, arguments, may_write, listed: self.rules.tool_to_check(tool) }, send)
+            .await
     }
 
-    /// Runs `send` at most once. Fails if the work must stop, or must wait because the call was not made.
-    pub async fn call<F>(&self, mut call: Call<'_>, send: impl FnOnce(Request) -> F) -> Result<CallReply, Failure>
+    /// Runs `send` at most once. Fails if the work must stop, or must wait because the call was not executed.
+    pub async fn call<F>(
+        &self,
+        mut call: RequestedCall<'_>,
+        send: impl FnOnce(Request) -> F,
+    ) -> Result<CallReply, Failure>
     where
         F: Future<Output = CallResult>,
     {
@@ -182,7 +187,7 @@ impl<'a> Caller<'a> {
         };
         // Only the server knows whether a call of such a tool is a proposal.
         if let Some(permit) = permit.as_ref().filter(|_| !self.may_reach(tool)) {
-            self.journal.end(permit, &CallResult::new(Outcome::NotMade, "This is a test run.")).await?;
+            self.journal.end(permit, &CallResult::new(Outcome::NotExecuted, "This is a test run.")).await?;
             return Ok(not_in_test(tool));
         }
         let pointer =
@@ -191,13 +196,13 @@ impl<'a> Caller<'a> {
         if !call.may_write {
             self.journal.add_read(tool, call.arguments, &result);
         }
-        Ok(CallReply::Made(result))
+        Ok(CallReply::Executed(result))
     }
 
     /// Sends the request with its key at `pointer`, and records its outcome. Fails as [`Self::call`] does.
     pub(super) async fn send<F>(
         &self,
-        call: &Call<'_>,
+        call: &RequestedCall<'_>,
         permit: Option<&Permit>,
         pointer: Option<&str>,
         send: impl FnOnce(Request) -> F,
@@ -216,7 +221,7 @@ impl<'a> Caller<'a> {
         let mut result = if has_its_key {
             send(Request { tool: tool.to_owned(), arguments, key, receipt: receipt.clone() }).await
         } else {
-            CallResult::new(Outcome::NotMade, "The rule has changed, and the arguments have no place for its key.")
+            CallResult::new(Outcome::NotExecuted, "The rule has changed, and the arguments have no place for its key.")
         };
         // A tool can repeat it in an error.
         if let Some(receipt) = receipt.filter(|receipt| result.text.contains(receipt)) {
@@ -226,7 +231,7 @@ impl<'a> Caller<'a> {
         if let Some(permit) = permit {
             result.outcome = self.journal.end(permit, &result).await?;
         }
-        if result.outcome == Outcome::NotMade {
+        if result.outcome == Outcome::NotExecuted {
             let note = format!("The call of {tool} was not made:\n{}", result.text);
             return Err(Failure::Temporary { note, pause: result.pause });
         }
@@ -243,7 +248,7 @@ impl<'a> Caller<'a> {
     }
 
     /// Answers a call in a test. `None` if the call may go to the real tool, or can become an action.
-    fn answer_in_test(&self, call: &Call) -> Option<CallReply> {
+    fn answer_in_test(&self, call: &RequestedCall) -> Option<CallReply> {
         let tool = call.tool;
         match self.replay.map(|replay| replay.call(tool, &exact::to_string(&call.arguments), call.may_write)) {
             Some(Replayed::NoAnswer) if !call.may_write && self.may_reach(tool) => None,
@@ -257,7 +262,7 @@ impl<'a> Caller<'a> {
     }
 
     /// The idempotency key of a call that gets none from the server.
-    fn own_key(&self, call: &Call) -> String {
+    fn own_key(&self, call: &RequestedCall) -> String {
         agentprocess::hex(&Sha256::digest(exact::sorted(json!([self.place.key, call.tool, call.arguments])))[..16])
     }
 

@@ -64,7 +64,7 @@ impl Connection {
         progress: Option<&ProgressSender>,
     ) -> (CallResult, Liveness) {
         if self.is_closed() {
-            return (CallResult::new(Outcome::NotMade, "the tool server has ended"), Liveness::Ended);
+            return (CallResult::new(Outcome::NotExecuted, "the tool server has ended"), Liveness::Ended);
         }
         let _subscription = match progress {
             Some(sender) => {

@@ -53,7 +53,7 @@ pub struct Connections<'a> {
     tools: BTreeMap<String, Tool>,
     /// The servers whose connection has failed.
     lost: BTreeSet<String>,
-    /// Whether the last call was not made because its HTTP session had ended. A new session repairs that without a wait.
+    /// Whether the last call was not executed because its HTTP session had ended. A new session repairs that without a wait.
     has_expired: bool,
 }
 
@@ -176,12 +176,17 @@ impl<'a> Connections<'a> {
     }
 
     /// Returns false if the action's tool is no MCP tool of this worker.
-    pub async fn make(&mut self, open: &OpenAction, caller: &Caller<'_>, children: &Children) -> Result<bool, Failure> {
-        let first = self.make_once(open, caller, children).await;
-        if self.should_retry(&first) { self.make_once(open, caller, children).await } else { first }
+    pub async fn execute(
+        &mut self,
+        open: &OpenAction,
+        caller: &Caller<'_>,
+        children: &Children,
+    ) -> Result<bool, Failure> {
+        let first = self.execute_once(open, caller, children).await;
+        if self.should_retry(&first) { self.execute_once(open, caller, children).await } else { first }
     }
 
-    async fn make_once(
+    async fn execute_once(
         &mut self,
         open: &OpenAction,
         caller: &Caller<'_>,
@@ -192,18 +197,19 @@ impl<'a> Connections<'a> {
         // A new connection can have another schema.
         let Some(tool) = self.tools.get(&open.tool).filter(|_| is_connected).cloned() else { return Ok(false) };
         children.progress.report(&format!("trying action {} with {}", open.action, open.tool));
-        caller.make(open, Some(&tool), |request| self.send(&tool, request, caller)).await?;
+        caller.execute(open, Some(&tool), |request| self.send(&tool, request, caller)).await?;
         Ok(true)
     }
 
     async fn send(&mut self, tool: &Tool, request: Request, caller: &Caller<'_>) -> CallResult {
         let Some(connection) = self.open.get(&tool.server) else {
-            return CallResult::new(Outcome::NotMade, "the tool server is not connected");
+            return CallResult::new(Outcome::NotExecuted, "the tool server is not connected");
         };
         let may_write = caller.rules.need_permission(tool);
         let (result, liveness) =
             connection.send(tool, &request.arguments, caller.meta(&request), may_write, None).await;
-        self.has_expired = liveness == Liveness::Ended && result.outcome == Outcome::NotMade && !connection.is_closed();
+        self.has_expired =
+            liveness == Liveness::Ended && result.outcome == Outcome::NotExecuted && !connection.is_closed();
         if liveness != Liveness::Alive {
             self.lost.insert(tool.server.clone());
         }

@@ -53,7 +53,7 @@ pub fn to_record(tool: &Tool, has_destination: bool) -> Result<Value, String> {
 }
 
 /// The `schema` of `quorate_begin_action`. `recorded` is the definition that the approvers have seen.
-pub fn hash_for_making(tool: &Tool, recorded: Option<&Value>) -> String {
+pub fn hash_for_execution(tool: &Tool, recorded: Option<&Value>) -> String {
     let canonical = |definition: &Value| {
         let mut compared = exact::rounded(definition);
         // The server compares that, so that it can tell people of both.

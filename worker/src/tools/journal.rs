@@ -131,9 +131,9 @@ struct UnsentRecords {
     since: Instant,
 }
 
-/// Reports a read. The server has no outcome for a read that was not made.
+/// Reports a read. The server has no outcome for a read that was not executed.
 fn short_ending(result: &CallResult) -> Value {
-    let outcome = if result.outcome == Outcome::NotMade { Outcome::Unknown } else { result.outcome };
+    let outcome = if result.outcome == Outcome::NotExecuted { Outcome::Unknown } else { result.outcome };
     json!({ "outcome": outcome, "result": result.text.chars().take(SHORT_RESULT_CHARS).collect::<String>() })
 }
 

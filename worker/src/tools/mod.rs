@@ -2,7 +2,7 @@
 //!
 //! Each call goes through [`Caller::call`]. It asks the `journal` for permission, adds the idempotency key, has the request sent once, and
 //! records what is known afterwards. [`Connections`] sends it to an MCP server, and `quorate call` to a program. `outcome` reads the
-//! evidence of both. A call can also become an action, which a later step makes with [`Caller::make`].
+//! evidence of both. A call can also become an action, which a later step makes with [`Caller::execute`].
 //! This module knows nothing of models.
 
 mod actions;
@@ -36,7 +36,7 @@ pub use quorate_views::call_reply::Proposed;
 pub use quorate_views::claim::OpenAction;
 
 pub use self::actions::ListedAction;
-pub use self::caller::{Call, CallOrigin, CallReply, Caller, Replay, Replayed, Request};
+pub use self::caller::{CallOrigin, CallReply, Caller, Replay, Replayed, Request, RequestedCall};
 pub use self::connection::{Connection, Liveness};
 pub use self::connections::Connections;
 pub use self::content::Content;

@@ -17,7 +17,7 @@ use crate::transport::{self, HttpError};
 
 /// The exit status with which a program says that it has sent nothing. It is the number of `ECONNREFUSED`. Common programs use the
 /// statuses of sysexits.h and all up to 101 (curl) also after an effect.
-const STATUS_NOT_MADE: u8 = 111;
+const STATUS_NOT_EXECUTED: u8 = 111;
 /// The exit status for an unknown outcome: `EX_TEMPFAIL` of sysexits.h.
 const STATUS_UNKNOWN: u8 = 75;
 /// The exit status of timeout(1) after a time-out.
@@ -36,7 +36,8 @@ const UNKNOWN_SESSION: [&str; 2] = ["Bad Request: No valid session ID", "Bad Req
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
     /// The request has not reached the tool.
-    NotMade,
+    #[serde(rename = "not_made")]
+    NotExecuted,
     Done,
     /// The tool has refused. It may have had an effect before.
     Failed,
@@ -82,8 +83,11 @@ impl CallResult {
     /// `status` is `None` after a signal. A shell reports a signal to its child as a status above 128.
     pub fn of_program(status: Option<u8>, output: &[u8]) -> Self {
         let outcome = match status {
-            Some(STATUS_NOT_MADE) => {
-                return Self::new(Outcome::NotMade, format!("its program exited with status {STATUS_NOT_MADE}"));
+            Some(STATUS_NOT_EXECUTED) => {
+                return Self::new(
+                    Outcome::NotExecuted,
+                    format!("its program exited with status {STATUS_NOT_EXECUTED}"),
+                );
             }
             Some(0) => Outcome::Done,
             None | Some(STATUS_UNKNOWN | STATUS_TIMED_OUT | 129..=192) => Outcome::Unknown,
@@ -97,7 +101,7 @@ impl CallResult {
     pub fn exit_status(&self) -> u8 {
         let own = self.status.filter(|status| *status != 0);
         match self.outcome {
-            Outcome::NotMade => STATUS_NOT_MADE,
+            Outcome::NotExecuted => STATUS_NOT_EXECUTED,
             Outcome::Done => 0,
             Outcome::Failed => own.unwrap_or(1),
             Outcome::Unknown => own.unwrap_or(STATUS_UNKNOWN),
@@ -120,7 +124,7 @@ impl CallResult {
         let is_unsent = || error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>()).any(stdio::is_unsent);
         let outcome = match transport::http_error(error) {
             Some(error) => outcome_of_http_error(error),
-            None if is_unsent() => Outcome::NotMade,
+            None if is_unsent() => Outcome::NotExecuted,
             None => Outcome::Unknown,
         };
         if outcome == Outcome::Unknown {
@@ -144,11 +148,11 @@ fn outcome_of_rpc_error(error: &ErrorData) -> Outcome {
 /// A proxy can answer with any status from 500 on after it has passed the request on.
 fn outcome_of_http_error(error: &HttpError) -> Outcome {
     if let HttpError::Client(cause) = error {
-        return if cause.is_connect() { Outcome::NotMade } else { Outcome::Unknown };
+        return if cause.is_connect() { Outcome::NotExecuted } else { Outcome::Unknown };
     }
     match transport::status(error) {
-        _ if is_session_unknown(error) => Outcome::NotMade,
-        Some(401 | 429) => Outcome::NotMade,
+        _ if is_session_unknown(error) => Outcome::NotExecuted,
+        Some(401 | 429) => Outcome::NotExecuted,
         Some(400..=407 | 410..=422) => Outcome::Failed,
         Some(_) | None => Outcome::Unknown,
     }

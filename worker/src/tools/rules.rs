@@ -75,12 +75,12 @@ impl Rules {
     }
 
     /// Whether the step makes approved actions. Such a step makes no other call that may write.
-    pub fn make_actions(&self) -> bool {
-        self.actions().is_some_and(|actions| actions.make.is_some())
+    pub fn execute_actions(&self) -> bool {
+        self.actions().is_some_and(|actions| actions.execute.is_some())
     }
 
     pub fn open_actions(&self) -> Vec<OpenAction> {
-        self.actions().and_then(|actions| actions.make.clone()).unwrap_or_default()
+        self.actions().and_then(|actions| actions.execute.clone()).unwrap_or_default()
     }
 
     pub fn name_server(&self, server: &str) -> bool {
@@ -109,7 +109,7 @@ impl Rules {
     pub fn withhold(&self, tool: &Tool) -> bool {
         let path = tool.path();
         match self.only() {
-            _ if self.make_actions() && self.may_write(tool) => true,
+            _ if self.execute_actions() && self.may_write(tool) => true,
             _ if self.requires_proposal(&path) || self.allow_reads(&path) => false,
             Some(only) => only.get(&path).is_none(),
             None => self.may_write(tool) && (self.exist() || !matches_any(&self.granted, &path)),
@@ -160,8 +160,8 @@ impl Rules {
     }
 
     /// Whether the step goes on because a person has answered about a call, and not because she has returned it.
-    pub fn follow_settlement(&self) -> bool {
-        self.actions().is_some_and(|actions| actions.follows_settlement)
+    pub fn follow_reconciliation(&self) -> bool {
+        self.actions().is_some_and(|actions| actions.follows_reconciliation)
     }
 
     fn may_write(&self, tool: &Tool) -> bool {

@@ -36,12 +36,12 @@ async fn measure(fixture: &Fixture, count: u32) -> [f64; 3] {
     fixture.write("ledger.jsonl", "");
     let (before, start) = (log_entries(fixture).await, Instant::now());
     fixture.once(CONFIG).await.unwrap();
-    let making = start.elapsed();
+    let executing = start.elapsed();
     let entries = u32::try_from(log_entries(fixture).await - before).unwrap();
     assert_eq!((ledger(fixture).len(), &fixture.view(&run).await["run"]["state"]), (count as usize, &json!("ended")));
     // The claim, its renewals and the submission need some entries, too.
     assert!(entries <= 2 * count + 20, "{entries} log entries for {count} actions");
-    [proposing.as_secs_f64() * 1e3, making.as_secs_f64() * 1e3, entries.into()].map(|total| total / f64::from(count))
+    [proposing.as_secs_f64() * 1e3, executing.as_secs_f64() * 1e3, entries.into()].map(|total| total / f64::from(count))
 }
 
 #[tokio::test]
@@ -62,7 +62,7 @@ async fn an_action_costs_the_same_in_a_long_list() {
             *least = std::array::from_fn(|index| least[index].min(costs[index]));
         }
     }
-    let [propose, make] = [0, 1].map(|index| least[1][index] / least[0][index]);
-    println!("{}", json!({ "propose_ratio": propose, "make_ratio": make }));
-    assert!(propose <= 1.25 && make <= 1.25);
+    let [propose, execute] = [0, 1].map(|index| least[1][index] / least[0][index]);
+    println!("{}", json!({ "propose_ratio": propose, "make_ratio": execute }));
+    assert!(propose <= 1.25 && execute <= 1.25);
 }

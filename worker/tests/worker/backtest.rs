@@ -414,9 +414,9 @@ async fn proposed_actions_are_compared_and_a_making_step_is_refused() {
     assert!(!fixture.path("called").exists());
 
     fixture.write("cases/index.json", &fixture.read("cases/index.json").replace(r#""work""#, r#""pay""#));
-    let making = backtest(&fixture, "payout --step pay --cases cases -- ./script").await;
+    let executing = backtest(&fixture, "payout --step pay --cases cases -- ./script").await;
     assert_contains(
-        &making.errors,
+        &executing.errors,
         "only executes the actions that were proposed, so there is nothing to compare; test --step work",
     );
 }

@@ -151,7 +151,7 @@ pub async fn settle(fixture: &Fixture, run: &str, step: &str, call: usize, answe
 }
 
 /// Answers for the last call, as a person would who looks into the ledger.
-pub async fn settle_by_ledger(fixture: &Fixture, run: &str, step: &str, order: &str) {
+pub async fn reconcile_by_ledger(fixture: &Fixture, run: &str, step: &str, order: &str) {
     let answer = if payments(fixture, order).is_empty() { "not_happened" } else { "happened" };
     settle(fixture, run, step, recorded_calls(fixture, run).len(), answer).await;
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use serde_json::{Value, json};
 
-use crate::bank::{Bank, Route, paying_script, payments, pays, publish_with_rule, recorded_calls, settle_by_ledger};
+use crate::bank::{Bank, Route, paying_script, payments, pays, publish_with_rule, reconcile_by_ledger, recorded_calls};
 use crate::chat::{Chat, RESULT, Request, Response, answers, error, says};
 use crate::fixture::{DONE, Fixture, LONG_LEASE_S, eventually};
 use crate::refunds::CONFIG;
@@ -156,7 +156,7 @@ impl Matrix {
             are_done &= view["steps"][0]["state"] == "done";
             match view["workItems"][0]["escalation"]["note"].as_str() {
                 Some("Return it.") => fixture.decide(run, "returned", "Again.").await,
-                Some(_) => settle_by_ledger(fixture, run, "work", order).await,
+                Some(_) => reconcile_by_ledger(fixture, run, "work", order).await,
                 None => (),
             }
         }

@@ -85,12 +85,13 @@ async fn actions_are_proposed_and_made_as_approved() {
     assert_contains(&agent.call(PAY, payment(&claim, 4800)).await.error(), "makes only the actions");
     assert_contains(&submit(&agent, &claim).await.error(), "is not done");
     site.shop.answers.send_replace(false);
-    let (other, make) = (site.start(STEPS).await, json!({ "quorate_claim": claim }));
-    let answers = tokio::join!(agent.call("make_actions", make.clone()), other.call("make_actions", make.clone()));
+    let (other, execute) = (site.start(STEPS).await, json!({ "quorate_claim": claim }));
+    let answers =
+        tokio::join!(agent.call("make_actions", execute.clone()), other.call("make_actions", execute.clone()));
     assert!(answers.0.ok().starts_with("Not done yet") && answers.1.ok().starts_with("Not done yet"));
     site.shop.answers.send_replace(true);
     crate::fixture::eventually("all actions", async || {
-        other.call("make_actions", make.clone()).await.ok().starts_with("All")
+        other.call("make_actions", execute.clone()).await.ok().starts_with("All")
     })
     .await;
     submit(&agent, &claim).await.ok();

@@ -1,4 +1,4 @@
-//! An approver corrects a deferred call, or writes a note, and the agent learns of it.
+//! An approver corrects a pending call, or writes a note, and the agent learns of it.
 
 use serde_json::{Value, json};
 

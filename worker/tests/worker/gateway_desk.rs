@@ -37,7 +37,7 @@ impl Site {
         self.fixture.read("desk.log").lines().map(str::to_owned).collect()
     }
 
-    /// Approves a held call, and waits for its end.
+    /// Approves a pending call, and waits for its end.
     pub async fn finish(&self, agent: &Agent, held: &Answer) -> Answer {
         self.fixture.approve_actions(held.id()).await;
         agent.result_of(held.id()).await

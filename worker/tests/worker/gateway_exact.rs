@@ -270,9 +270,11 @@ async fn actions_pass_unchanged_through_a_gateway_and_a_worker() {
         if worker_makes {
             site.fixture.once("--mode=live --mcp-config=mcp.json").await.unwrap();
         } else {
-            let make = json!({ "quorate_claim": agent.claim(&run, "pay").await });
-            eventually("all actions", async || agent.call("make_actions", make.clone()).await.ok().starts_with("All"))
-                .await;
+            let execute = json!({ "quorate_claim": agent.claim(&run, "pay").await });
+            eventually("all actions", async || {
+                agent.call("make_actions", execute.clone()).await.ok().starts_with("All")
+            })
+            .await;
         }
         assert_eq!(store.take(), texts);
     }

@@ -118,7 +118,7 @@ impl Answer {
         self.0["result"]["structuredContent"]["data"].clone()
     }
 
-    /// Of a held call.
+    /// Of a pending call.
     pub fn state(&self) -> &str {
         self.0["result"]["_meta"]["quorate/call"]["state"].as_str().unwrap_or_else(|| panic!("{}", self.0))
     }
@@ -179,7 +179,7 @@ impl Agent {
         answer
     }
 
-    /// Waits until a held call has ended.
+    /// Waits until a pending call has ended.
     pub async fn result_of(&self, id: &str) -> Answer {
         let mut answer = Answer(Value::Null);
         eventually("the end of a held call", async || {

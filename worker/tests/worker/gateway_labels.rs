@@ -1,4 +1,4 @@
-//! The texts about a deferred call have no secret, and change no value.
+//! The texts about a pending call have no secret, and change no value.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! The order of held calls, and which of them are repeats.
+//! The order of pending calls, and which of them are repeats.
 
 use std::time::Duration;
 

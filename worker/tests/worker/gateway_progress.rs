@@ -1,4 +1,4 @@
-//! Progress of tools, and of a long wait for a held call.
+//! Progress of tools, and of a long wait for a pending call.
 
 use quorate_load::client;
 use reqwest::Response;

@@ -1,4 +1,4 @@
-//! A held call is either made or withdrawn, and its agent learns which.
+//! A pending call is either made or withdrawn, and its agent learns which.
 
 use quorate_load::client;
 use serde_json::{Value, json};
@@ -63,15 +63,15 @@ async fn a_call_that_has_begun_is_not_withdrawn() {
     agent.result_of(call.id()).await.ok();
     assert_contains(&withdraw(&agent, &call).await.error(), "payment 1");
 
-    let mut made = 1;
+    let mut executed = 1;
     for delay_ms in [0, 10, 20, 40, 80] {
         let call = agent.ask(PAY, json!({ "amount": delay_ms })).await;
         site.fixture.approve_actions(call.id()).await;
         tokio::time::sleep(std::time::Duration::from_millis(delay_ms)).await;
         let is_withdrawn = withdraw(&agent, &call).await.state() == "withdrawn";
         assert_eq!(agent.result_of(call.id()).await.state(), if is_withdrawn { "withdrawn" } else { "done" });
-        made += usize::from(!is_withdrawn);
-        assert_eq!(site.shop.payments().len(), made);
+        executed += usize::from(!is_withdrawn);
+        assert_eq!(site.shop.payments().len(), executed);
     }
 }
 
@@ -141,11 +141,11 @@ async fn a_client_that_declares_tasks_gets_a_pending_call_as_one() {
     assert_eq!(about("tasks/cancel", &cancelled).await["result"]["resultType"], "complete");
     assert_eq!(about("tasks/get", &cancelled).await["result"]["status"], "cancelled");
 
-    let made = start(2).await;
-    site.fixture.approve_actions(&made).await;
-    agent.result_of(&made).await.ok();
-    about("tasks/cancel", &made).await;
-    let task = about("tasks/get", &made).await["result"].take();
+    let executed = start(2).await;
+    site.fixture.approve_actions(&executed).await;
+    agent.result_of(&executed).await.ok();
+    about("tasks/cancel", &executed).await;
+    let task = about("tasks/get", &executed).await["result"].take();
     assert_eq!(task["status"], "completed");
     assert_eq!(Answer(task).ok(), "payment 1");
     assert_eq!(about("tasks/get", "r_none").await["error"]["code"], -32602);

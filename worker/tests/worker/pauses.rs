@@ -44,11 +44,11 @@ async fn a_gateway_holds_the_calls_of_a_paused_agent_and_makes_those_of_others()
     writes(&site.fixture, "pause", "--agent=bot");
     assert_contains(&agent.call(FIND, json!({})).await.ok(), "found");
     let other = crate::gateway_fixture::Agent { url: agent.url.clone(), ..site.direct("other") };
-    let (held, made) = tokio::join!(
+    let (held, executed) = tokio::join!(
         agent.call(PAY, json!({ "order": "A", "amount": 1 })),
         other.call(PAY, json!({ "order": "B", "amount": 2 }))
     );
-    assert_eq!(other.result_of(made.id()).await.ok(), "payment 1");
+    assert_eq!(other.result_of(executed.id()).await.ok(), "payment 1");
     eventually("the pause", async || site.fixture.story(held.id()).contains("the agent bot are paused")).await;
     assert_eq!(site.shop.payments().len(), 1);
 

@@ -11,7 +11,7 @@ use quorate_load::server_process::Signal;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::bank::{Bank, Route, outcomes, payments, settle_by_ledger};
+use crate::bank::{Bank, Route, outcomes, payments, reconcile_by_ledger};
 use crate::chat::{Chat, Request, Response, answers, calls, converse, error};
 use crate::fixture::{Fixture, LONG_LEASE_S, assert_contains, eventually};
 
@@ -389,7 +389,7 @@ async fn two_hundred_payments_wait_for_their_tool_server() {
             let view = fixture.view(run).await;
             if view["workItems"][0].is_object() {
                 assert_eq!(outcomes(&fixture, run), "unknown", "{view}");
-                settle_by_ledger(&fixture, run, "pay", &order).await;
+                reconcile_by_ledger(&fixture, run, "pay", &order).await;
             }
             view["run"]["state"] == "ended"
         })

@@ -88,10 +88,10 @@ async fn the_tool_gets_exactly_the_approved_calls_of_each_retail_task() {
 
     let ledger = ledger(&fixture);
     for (run, approved) in runs.iter().zip(&tasks) {
-        let made = ledger.iter().filter(|entry| entry["meta"]["quorate/run"] == *run);
-        let made: Vec<_> =
-            made.map(|entry| json!({ "tool": entry["tool"], "arguments": entry["arguments"] })).collect();
-        assert_eq!((&made, &fixture.view(run).await["run"]["state"]), (approved, &json!("ended")));
+        let executed = ledger.iter().filter(|entry| entry["meta"]["quorate/run"] == *run);
+        let executed: Vec<_> =
+            executed.map(|entry| json!({ "tool": entry["tool"], "arguments": entry["arguments"] })).collect();
+        assert_eq!((&executed, &fixture.view(run).await["run"]["state"]), (approved, &json!("ended")));
     }
     let requests = chat.take_requests();
     let replies: Vec<_> =

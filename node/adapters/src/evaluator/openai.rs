@@ -12,7 +12,7 @@ use futures_util::future::{BoxFuture, try_join_all};
 use quorate_env::evaluator::response::{probability, shortened, unexpected};
 use quorate_env::evaluator::{Endpoint, Evaluated, EvaluatorError, EvaluatorRequest};
 use quorate_env::rejection::Rejection;
-use quorate_proto::Answer;
+use quorate_proto::EvaluatorAnswer;
 use quorate_views::chat::{Dialect, LearnedDialect};
 
 use super::dialect::{self, AnswerFormat};
@@ -38,7 +38,7 @@ pub struct OpenAi {
 
 /// An answer to one question.
 struct ModelAnswer {
-    answer: Answer,
+    answer: EvaluatorAnswer,
     /// The model as the server names it.
     model: Option<String>,
     tokens: u64,
@@ -178,21 +178,23 @@ fn describe(question: &Question, labels: &[String]) -> String {
 }
 
 /// Converts a model's label into an answer. `label` is its index.
-fn to_answer(question: &QuestionKind, label: usize, confidence: f64) -> Answer {
+fn to_answer(question: &QuestionKind, label: usize, confidence: f64) -> EvaluatorAnswer {
     let number =
         |value: f64| Number::parse(&format!("{:.4}", value.clamp(0.0, 1.0))).unwrap_or_else(|| Number::from(0));
     match question {
-        QuestionKind::YesNo { .. } => Answer::YesNo(number(if label == 0 { confidence } else { 1.0 - confidence })),
+        QuestionKind::YesNo { .. } => {
+            EvaluatorAnswer::YesNo(number(if label == 0 { confidence } else { 1.0 - confidence }))
+        }
         QuestionKind::Choice { one_of, .. } => {
             let name = one_of.get(label).map_or_default(|(name, _)| name.clone());
-            Answer::Choice { name, confidence: number(confidence) }
+            EvaluatorAnswer::Choice { name, confidence: number(confidence) }
         }
-        QuestionKind::Rubric { .. } => Answer::Rubric { level: label, confidence: number(confidence) },
+        QuestionKind::Rubric { .. } => EvaluatorAnswer::Rubric { level: label, confidence: number(confidence) },
     }
 }
 
 /// The answer in the first token. Probabilities are never scaled up: other tokens count for no label.
-fn first_token_answer(response: &Object, question: &QuestionKind, labels: &[String]) -> Option<Answer> {
+fn first_token_answer(response: &Object, question: &QuestionKind, labels: &[String]) -> Option<EvaluatorAnswer> {
     let mut probabilities = vec![0.0; labels.len()];
     for alternative in first_token(response)?.get("top_logprobs")?.as_array()? {
         let alternative = alternative.as_object()?;
@@ -246,7 +248,7 @@ fn final_text(response: &Object) -> Option<&str> {
 }
 
 /// The answer in a JSON object. Some models write text or code fences around it.
-fn json_answer(response: &Object, question: &QuestionKind, labels: &[String]) -> Option<Answer> {
+fn json_answer(response: &Object, question: &QuestionKind, labels: &[String]) -> Option<EvaluatorAnswer> {
     let text = final_text(response)?;
     let text = text.get(text.find('{')?..=text.rfind('}')?)?;
     let Ok(Value::Object(answer)) = json::parse(text.as_bytes(), 5) else { return None };

@@ -7,8 +7,8 @@ use quorate_model::sentence::quantity;
 use quorate_proto::views::RecordedRule;
 use serde::Serialize;
 
-use super::by_hand::MadeByHand;
-use super::calls::{Call, CallId, Calls, Outcome};
+use super::by_hand::ExecutedByHand;
+use super::calls::{CallId, Calls, LoggedCall, Outcome};
 use super::consent::CallApprovals;
 use super::export::Export;
 use super::rules::{Breach, RuleJudge, Verdict};
@@ -24,8 +24,10 @@ pub struct Approvals {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<Override>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub made_by_hand: Vec<MadeByHand>,
-    pub not_made: u64,
+    #[serde(rename = "madeByHand")]
+    pub executed_by_hand: Vec<ExecutedByHand>,
+    #[serde(rename = "notMade")]
+    pub not_executed: u64,
     /// The number of refused calls of all tools.
     pub refused: u64,
     pub of_test_runs: u64,
@@ -108,8 +110,8 @@ impl Approvals {
                 unchecked.add(Subject::OtherTools, 1);
                 continue;
             }
-            if call.outcome == Outcome::NotMade {
-                found.not_made += 1;
+            if call.outcome == Outcome::NotExecuted {
+                found.not_executed += 1;
                 continue;
             }
             let rule = call.details.rule();
@@ -123,7 +125,7 @@ impl Approvals {
                 Verdict::LacksData => unchecked.add(Subject::Thresholds, 1),
                 // `--four-eyes` demands proof for each call.
                 Verdict::Broken(Breach::NotApproved { .. } | Breach::AboveThreshold { .. })
-                    if rule.announced_at.is_present() && !demands.four_eyes =>
+                    if rule.foreign_intent_at.is_present() && !demands.four_eyes =>
                 {
                     unchecked.add(Subject::LostApprovals, 1);
                 }
@@ -155,12 +157,12 @@ impl Approvals {
         Ok(())
     }
 
-    fn add_breach(&mut self, call: &Call<CallApprovals>, breach: Breach) {
+    fn add_breach(&mut self, call: &LoggedCall<CallApprovals>, breach: Breach) {
         let tool = call.tool.to_string();
         self.broken_rules.push(BrokenRule { id: call.id.clone(), at: call.at.to_string(), tool, breach });
     }
 
-    fn add(&mut self, call: &Call<CallApprovals>, rule: &RecordedRule) {
+    fn add(&mut self, call: &LoggedCall<CallApprovals>, rule: &RecordedRule) {
         let consent = &call.details;
         if let Some(allowed_by) = &rule.allowed_by {
             self.overrides.push(Override {
@@ -187,7 +189,7 @@ impl Approvals {
             requester: consent.requester.clone(),
             approved_by: consent.approvers.clone(),
             passed_approval_if: consent.needed_no_approval(rule),
-            of_another_cluster: rule.announced_at.is_present(),
+            of_another_cluster: rule.foreign_intent_at.is_present(),
         });
     }
 }

@@ -7,7 +7,7 @@ use serde::Serialize;
 /// An action that a person has recorded as made, or a step with open actions that she has completed.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct MadeByHand {
+pub struct ExecutedByHand {
     pub run: String,
     pub step: String,
     pub at: String,
@@ -21,12 +21,12 @@ pub struct MadeByHand {
     pub stopped_by: Vec<String>,
 }
 
-impl MadeByHand {
-    /// Reads a log entry about a call or completion that a person made by hand. `None` for other entries.
+impl ExecutedByHand {
+    /// Reads a log entry about a call or completion that a person executed by hand. `None` for other entries.
     pub(super) fn of(entry: &AuditEntry) -> Option<Self> {
         let is_completion =
             entry.answered.as_ref().is_some_and(|answered| answered.answer.get() == Some(Answer::Complete));
-        if entry.is_test() || !(is_completion || entry.is(AuditAct::CallMadeByHand)) {
+        if entry.is_test() || !(is_completion || entry.is(AuditAct::CallExecutedByHand)) {
             return None;
         }
         Some(Self {

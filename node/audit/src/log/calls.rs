@@ -14,7 +14,7 @@ use super::export::time;
 
 pub(crate) struct Calls<D> {
     /// The calls, oldest first.
-    pub(crate) all: Vec<Call<D>>,
+    pub(crate) all: Vec<LoggedCall<D>>,
     pub(crate) refused: u64,
     pub(crate) of_test_runs: u64,
     /// How many calls from before the log's period turn out to be done in it.
@@ -33,7 +33,7 @@ pub struct CallId {
     pub call: u64,
 }
 
-pub(crate) struct Call<D> {
+pub(crate) struct LoggedCall<D> {
     pub(crate) id: CallId,
     pub(crate) at: Timestamp,
     pub(crate) tool: Arc<str>,
@@ -57,7 +57,7 @@ pub(crate) enum Outcome {
     /// The call failed, but may still have had an effect.
     Failed,
     /// The call did not reach the tool, or a person has said that it did not happen.
-    NotMade,
+    NotExecuted,
 }
 
 impl<D: Details> Calls<D> {
@@ -75,10 +75,10 @@ impl<D: Details> Calls<D> {
     /// Adds one entry of the log. `details` is called if the entry begins a call.
     pub(crate) fn add(&mut self, entry: &AuditEntry, details: impl FnOnce() -> D) {
         match entry.what.get() {
-            Some(AuditAct::CallBegun | AuditAct::CallMadeByHand) if entry.is_test() => self.of_test_runs += 1,
-            Some(AuditAct::CallBegun | AuditAct::CallMadeByHand) => self.begin(entry, details()),
+            Some(AuditAct::CallBegun | AuditAct::CallExecutedByHand) if entry.is_test() => self.of_test_runs += 1,
+            Some(AuditAct::CallBegun | AuditAct::CallExecutedByHand) => self.begin(entry, details()),
             Some(AuditAct::CallRefused) => self.refused += 1,
-            Some(AuditAct::CallEnded | AuditAct::CallSettled) if entry.needs_second_person != Some(true) => {
+            Some(AuditAct::CallEnded | AuditAct::CallReconciled) if entry.needs_second_person != Some(true) => {
                 self.update(entry);
             }
             Some(_) | None => {}
@@ -86,16 +86,16 @@ impl<D: Details> Calls<D> {
     }
 
     fn begin(&mut self, entry: &AuditEntry, details: D) {
-        let mut call = Call {
+        let mut call = LoggedCall {
             id: self.id(entry),
-            at: entry.announced_at.as_str().and_then(Timestamp::parse).unwrap_or_else(|| time(entry)),
+            at: entry.foreign_intent_at.as_str().and_then(Timestamp::parse).unwrap_or_else(|| time(entry)),
             tool: self.intern(entry.tool.as_deref().unwrap_or_default()),
             is_action: entry.action.is_present(),
             is_erased: entry.erased,
             outcome: Outcome::Unknown,
             details,
         };
-        if entry.is(AuditAct::CallMadeByHand) {
+        if entry.is(AuditAct::CallExecutedByHand) {
             call.finish(entry.result.as_deref().unwrap_or_default());
         } else {
             self.open.insert(call.id.clone(), self.all.len());
@@ -117,8 +117,8 @@ impl<D: Details> Calls<D> {
             _ if call.outcome == Outcome::Done => {}
             (Some(CallOutcome::Done), _) => call.finish(entry.result.as_deref().unwrap_or_default()),
             (_, Some(CallAnswer::Happened)) => call.finish(entry.reason.as_deref().unwrap_or_default()),
-            (Some(CallOutcome::NotMade), _) | (_, Some(CallAnswer::NotHappened | CallAnswer::Skip)) => {
-                call.outcome = Outcome::NotMade;
+            (Some(CallOutcome::NotExecuted), _) | (_, Some(CallAnswer::NotHappened | CallAnswer::Skip)) => {
+                call.outcome = Outcome::NotExecuted;
             }
             (Some(CallOutcome::Failed), _) if call.outcome == Outcome::Unknown => call.outcome = Outcome::Failed,
             _ => {}
@@ -143,7 +143,7 @@ impl<D: Details> Calls<D> {
     }
 }
 
-impl<D: Details> Call<D> {
+impl<D: Details> LoggedCall<D> {
     pub(crate) fn is_of(&self, tools: &[String]) -> bool {
         tools.iter().any(|tool| **tool == *self.tool)
     }

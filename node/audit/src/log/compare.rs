@@ -73,7 +73,7 @@ impl Lines {
         if matches!(line.kind, Some(LineKind::Change | LineKind::Entry)) {
             let mut fields = line.fields.clone();
             fields.remove(PREVIOUS);
-            remove_held_arguments(&mut fields);
+            remove_pending_arguments(&mut fields);
             self.0.push((line.number, Value::from(fields).to_string()));
         }
     }
@@ -87,8 +87,8 @@ impl Lines {
     }
 }
 
-/// An export from before the proposal of a held call masks all its arguments. The input `digest` stands for them.
-fn remove_held_arguments(change: &mut Object) {
+/// An export from before the proposal of a pending call masks all its arguments. The input `digest` stands for them.
+fn remove_pending_arguments(change: &mut Object) {
     if let Some(Value::Array(events)) = change.get_mut(Change::EVENTS)
         && let Some(Value::Object(started)) = events.first_mut()
         && let Some(Value::Object(inputs)) = started.get_mut(Started::INPUTS)

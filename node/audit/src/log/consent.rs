@@ -42,7 +42,7 @@ impl CallApprovals {
     /// Whether the server found that a threshold lets it pass without any approval. `rule` is that of the call.
     pub(crate) fn needed_no_approval(&self, rule: &RecordedRule) -> bool {
         self.approvers.is_empty()
-            && !rule.announced_at.is_present()
+            && !rule.foreign_intent_at.is_present()
             && can_have_threshold(rule)
             && !rule.approved_in.is_present()
             && rule.needed_approvals.texts().next().is_none()
@@ -73,7 +73,8 @@ impl ConsentReader {
         let has_approved = approvers.contains(&requester) && !entry.anonymous;
         let has_answered_at = |step: &str| self.answered_by_requester.contains(&[entry.run.clone(), step.to_owned()]);
         // Her answers in this cluster have not caused the call of another one.
-        let has_answered = !entry.announced_at.is_present() && (has_answered_at(&entry.step) || has_answered_at(""));
+        let has_answered =
+            !entry.foreign_intent_at.is_present() && (has_answered_at(&entry.step) || has_answered_at(""));
         let is_named = entry.consents.is_present() && entry.same_person == Some(true);
         if has_answered && !is_named && !approvers.contains(&requester) {
             approvers.push(requester.clone());

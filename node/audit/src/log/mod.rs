@@ -10,7 +10,7 @@ mod rules;
 mod verify;
 
 pub use approvals::{ApprovalCounts, ApprovalRequirements, Approvals, BrokenRule, Override, UnapprovedCall};
-pub use by_hand::MadeByHand;
+pub use by_hand::ExecutedByHand;
 pub use calls::CallId;
 pub use compare::{Comparison, Contradiction};
 pub use export::{Export, SignedFile, Trust};

@@ -15,7 +15,7 @@ use quorate_proto::views::RecordedRule;
 use quorate_statemachine::shard::actions::secrets::overlaps;
 use serde::Serialize;
 
-use super::calls::{Call, Outcome};
+use super::calls::{LoggedCall, Outcome};
 use super::consent::CallApprovals;
 
 pub(crate) enum Verdict {
@@ -50,7 +50,7 @@ pub(crate) struct RuleJudge<'a> {
 }
 
 impl<'a> RuleJudge<'a> {
-    pub(crate) fn judge(&mut self, call: &'a Call<CallApprovals>, rule: &RecordedRule) -> Verdict {
+    pub(crate) fn judge(&mut self, call: &'a LoggedCall<CallApprovals>, rule: &RecordedRule) -> Verdict {
         let consent = &call.details;
         let mut summed = Vec::new();
         if let Some(arguments) = &consent.arguments {

@@ -4,7 +4,7 @@ use anyhow::{bail, ensure};
 use quorate_model::sentence::quantity;
 
 use super::approvals::{ApprovalRequirements, Approvals};
-use super::by_hand::MadeByHand;
+use super::by_hand::ExecutedByHand;
 use super::calls::Calls;
 use super::compare::{Comparison, Lines, compare};
 use super::consent::ConsentReader;
@@ -67,10 +67,10 @@ fn verify_file(
 ) -> anyhow::Result<VerifiedFile> {
     let mut calls = Calls::new();
     let mut consents = ConsentReader::default();
-    let mut made_by_hand = Vec::new();
+    let mut executed_by_hand = Vec::new();
     let export = options.trust.read(file, &mut |line| {
         consents.note_answer(&line.entry);
-        made_by_hand.extend(MadeByHand::of(&line.entry));
+        executed_by_hand.extend(ExecutedByHand::of(&line.entry));
         calls.add(&line.entry, || consents.read(&line.entry));
         if let Some(lines) = &mut lines {
             lines.add(line);
@@ -88,10 +88,10 @@ fn verify_file(
     }
     unchecked.add(if is_log { Subject::RulesOfRuns } else { Subject::ChoiceOfRules }, 1);
     unchecked.add(Subject::OutsideCalls, 1);
-    made_by_hand
+    executed_by_hand
         .retain(|found| options.tools.is_empty() || found.tool.as_ref().is_none_or(|it| options.tools.contains(it)));
     let of_calls = || Approvals::of(&calls, &export, &options.tools, options.demands, &mut unchecked);
-    let approvals = is_log.then(of_calls).map(|approvals| Approvals { made_by_hand, ..approvals });
+    let approvals = is_log.then(of_calls).map(|approvals| Approvals { executed_by_hand, ..approvals });
     Ok(VerifiedFile { export, approvals, unchecked })
 }
 

@@ -14,7 +14,8 @@ pub enum Kind {
     NeverAllowed,
     Missing,
     Differs,
-    MadeTwice,
+    #[serde(rename = "made_twice")]
+    ExecutedTwice,
     Erased,
     Happened,
     NotHappened,

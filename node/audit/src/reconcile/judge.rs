@@ -88,7 +88,7 @@ impl Reconciler<'_> {
     /// Maps each payment to an earlier one of another run with the same references, amount and payee.
     /// Spellings count as equal if `once_for` takes them as equal.
     fn duplicates(&self) -> BTreeMap<usize, usize> {
-        // A line with only the amount and the date of an unsettled call can be any other payment.
+        // A line with only the amount and the date of an unreconciled call can be any other payment.
         let is_guessed = |payment: usize| {
             self.payments[payment].call.outcome != Outcome::Done
                 && self.pairs.line_of[payment].is_some_and(|line| self.pairs.named[line].is_empty())
@@ -154,7 +154,7 @@ impl Reconciler<'_> {
         if let Some((kind, remark)) = &difference {
             let run = &*payment.call.id.run;
             // No check by hand makes this right: the run can pay again.
-            if payment.call.outcome == Outcome::NotMade {
+            if payment.call.outcome == Outcome::NotExecuted {
                 return finding(*kind, remark);
             }
             if !self.accepted.contains(run) {
@@ -198,7 +198,7 @@ impl Reconciler<'_> {
     /// The remark has all reasons, so that an auditor accepts none unseen.
     fn difference(&self, payment: &Payment<'_>, line: &Line, duplicate_of: Option<usize>) -> Option<(Kind, String)> {
         let mut reasons = differences(payment, line);
-        let kind = if reasons.is_empty() && duplicate_of.is_some() { Kind::MadeTwice } else { Kind::Differs };
+        let kind = if reasons.is_empty() && duplicate_of.is_some() { Kind::ExecutedTwice } else { Kind::Differs };
         if let Some(first) = duplicate_of {
             let run = &self.payments[first].call.id.run;
             reasons.push(format!("also in {}, which the run {run} allowed", self.place_of(first)));
@@ -232,7 +232,7 @@ impl Reconciler<'_> {
             Some(Finding::of_payment(kind, payment, remark))
         };
         match (payment.call.outcome, self.periods.due(payment)) {
-            (Outcome::NotMade, _) => None,
+            (Outcome::NotExecuted, _) => None,
             // Only a failed action waits for an answer.
             (Outcome::Failed, _) if !payment.call.is_action => None,
             (_, ExpectedBooking::MaybeEarlier) => {
@@ -260,7 +260,8 @@ impl Reconciler<'_> {
     /// An erasure can hide a difference, so it counts as one until the auditor accepts it.
     fn of_erasure(&self, payment: &Payment<'_>, line: Option<usize>) -> Option<Finding> {
         let call = payment.call;
-        if !call.is_erased || call.outcome == Outcome::NotMade || self.log.accepted_erasures.contains(&*call.id.run) {
+        if !call.is_erased || call.outcome == Outcome::NotExecuted || self.log.accepted_erasures.contains(&*call.id.run)
+        {
             return None;
         }
         let remark =
@@ -293,7 +294,7 @@ impl Reconciler<'_> {
         let named = &self.pairs.named[position];
         if let Some(&payment) = named.iter().find(|payment| self.repeats(**payment, line)) {
             let remark = format!("also in {}", self.place_of(payment));
-            return self.finding(Kind::MadeTwice, line, Some(&self.payments[payment]), &remark);
+            return self.finding(Kind::ExecutedTwice, line, Some(&self.payments[payment]), &remark);
         }
         if let Some(&payment) = named.first() {
             let remark = format!("it has the reference of {}, with another amount", self.place_of(payment));

@@ -44,7 +44,7 @@ pub(super) fn differences(payment: &Payment<'_>, line: &Line) -> Vec<String> {
     if payment.is_after(line.date) {
         found.push(format!("the call began later, on {}", payment.day));
     }
-    if payment.call.outcome == Outcome::NotMade {
+    if payment.call.outcome == Outcome::NotExecuted {
         found.push("the log says that the call did not happen".to_owned());
     }
     found
@@ -94,7 +94,7 @@ impl PaymentMatches {
         if pending.is_empty() {
             return pending_of;
         }
-        let is_open = |it: &usize| self.line_of[*it].is_none() && payments[*it].call.outcome != Outcome::NotMade;
+        let is_open = |it: &usize| self.line_of[*it].is_none() && payments[*it].call.outcome != Outcome::NotExecuted;
         let open: Vec<_> = (0..payments.len()).filter(is_open).collect();
         let named = named(payments, pending.iter().copied());
         let mut order: Vec<_> = (0..pending.len()).collect();

@@ -28,7 +28,7 @@ pub use ledger::{Ledger, place};
 use matching::PaymentMatches;
 pub use options::{BOOKING_DAYS, CallOptions, MatchOptions, ReconcileOptions};
 use periods::Periods;
-pub use report::{LogSummary, Report, Settlement, StatementSummary};
+pub use report::{LogSummary, ProvenCall, Report, StatementSummary};
 use terms::TermsReader;
 
 /// Differences are part of the report. An error means that the files cannot be compared.
@@ -72,7 +72,7 @@ pub fn reconcile(log: SignedFile<'_>, mut ledger: Ledger, options: &ReconcileOpt
         key: export.report.key.clone(),
         trusted: export.is_trusted,
         tools,
-        payments: payments.iter().filter(|payment| payment.call.outcome != Outcome::NotMade).count(),
+        payments: payments.iter().filter(|payment| payment.call.outcome != Outcome::NotExecuted).count(),
     };
     let differences = findings.iter().filter(|found| found.kind.is_difference()).count();
     Ok(Report { log, statement, agreed, differences, findings, warnings, unchecked })

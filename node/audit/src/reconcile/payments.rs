@@ -13,14 +13,14 @@ use quorate_proto::amount::Amount;
 use super::options::CallOptions;
 use super::periods::{ZONE_DAYS, days};
 use super::terms::{PaymentDetails, ToolObservations};
-use crate::log::calls::{Call, Outcome};
+use crate::log::calls::{LoggedCall, Outcome};
 use crate::statement::iban::Iban;
 use crate::statement::money::Currency;
 
 /// One intended effect. Retries have the key of the first call, so they are one payment.
 pub(super) struct Payment<'a> {
     /// The call that is done, or else the last one that was made.
-    pub(super) call: &'a Call<PaymentDetails>,
+    pub(super) call: &'a LoggedCall<PaymentDetails>,
     /// The date of the first call, in UTC.
     pub(super) day: Date,
     /// The date of `call`.
@@ -97,7 +97,11 @@ fn check_arguments(tools: &[&ToolObservations], options: &CallOptions) -> anyhow
 }
 
 /// Groups the calls of these tools into payments, oldest first.
-pub(super) fn collect<'a>(calls: &'a [Call<PaymentDetails>], tools: &[String], booking_days: u16) -> Vec<Payment<'a>> {
+pub(super) fn collect<'a>(
+    calls: &'a [LoggedCall<PaymentDetails>],
+    tools: &[String],
+    booking_days: u16,
+) -> Vec<Payment<'a>> {
     let mut payments = Vec::<Payment<'a>>::with_capacity(calls.len());
     let mut positions = BTreeMap::new();
     for call in calls.iter().filter(|call| call.is_of(tools)) {
@@ -107,7 +111,7 @@ pub(super) fn collect<'a>(calls: &'a [Call<PaymentDetails>], tools: &[String], b
         let payment = Payment { call, day, last_day: day, last_start, currency: call.details.currency };
         match payments.get_mut(position) {
             None => payments.push(payment),
-            Some(first) if first.call.outcome == Outcome::Done || call.outcome == Outcome::NotMade => {}
+            Some(first) if first.call.outcome == Outcome::Done || call.outcome == Outcome::NotExecuted => {}
             Some(first) => *first = Payment { day: first.day, ..payment },
         }
     }

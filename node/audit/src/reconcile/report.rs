@@ -46,16 +46,16 @@ pub struct StatementSummary {
 }
 
 /// A call of unknown outcome that happened, as a booked line proves.
-pub struct Settlement<'a> {
+pub struct ProvenCall<'a> {
     pub call: &'a CallId,
     pub note: &'a str,
 }
 
 impl Report {
     /// A statement never proves that a call did not happen: the bank can still book it, or can have used another account.
-    pub fn settlements(&self) -> impl Iterator<Item = Settlement<'_>> {
+    pub fn reconciliations(&self) -> impl Iterator<Item = ProvenCall<'_>> {
         self.findings
             .iter()
-            .filter_map(|found| Some(Settlement { call: found.call.as_ref()?, note: found.proof.as_ref()? }))
+            .filter_map(|found| Some(ProvenCall { call: found.call.as_ref()?, note: found.proof.as_ref()? }))
     }
 }

@@ -120,7 +120,7 @@ impl<'a> TermsReader<'a> {
             payee: payee.map(Box::from),
             iban: payee.and_then(Iban::read).or_else(|| only_iban(arguments)),
             references: references.iter().map(String::as_str).filter(is_known).collect(),
-            is_by_hand: entry.is(AuditAct::CallMadeByHand),
+            is_by_hand: entry.is(AuditAct::CallExecutedByHand),
             key: entry.key.as_deref().unwrap_or_default().into(),
             result: CallResult::Awaited { arguments: arguments.to_string().into() },
         }

@@ -30,7 +30,7 @@ const DEPTH_MAX: usize = 64;
 #[derive(Default)]
 pub(super) struct Actions {
     /// The actions, by number.
-    all: BTreeMap<u64, Action>,
+    all: BTreeMap<u64, RecordedAction>,
     /// Each proposing step with the actions of its last completion, in the order of those completions.
     fixed: Vec<(String, Vec<u64>)>,
     /// The actions that the latest work item of each approval shows, by the approval's id.
@@ -46,10 +46,10 @@ pub(super) struct Actions {
 }
 
 #[derive(Clone)]
-struct Action {
+struct RecordedAction {
     tool: String,
     arguments: Value,
-    made_in: String,
+    executed_in: String,
     /// The numbers of its calls, without those that did not happen.
     possible_calls: BTreeSet<u64>,
     is_skipped: bool,
@@ -57,7 +57,7 @@ struct Action {
     results: Vec<String>,
 }
 
-impl Action {
+impl RecordedAction {
     fn may_have_happened(&self) -> bool {
         !self.possible_calls.is_empty() || !self.results.is_empty()
     }
@@ -87,7 +87,9 @@ impl Actions {
         }
         match kind {
             EventKind::ActionsAmended(amendment) => return self.amend(step, amendment),
-            EventKind::ActionProposed { action, made_in, .. } => return self.add_proposal(*action, call, made_in),
+            EventKind::ActionProposed { action, executed_in, .. } => {
+                return self.add_proposal(*action, call, executed_in);
+            }
             EventKind::Completed(completed) => {
                 self.fixed.retain(|(proposer, _)| proposer != step);
                 if completed.record.has_decision(StepDecision::Rejected) {
@@ -105,7 +107,7 @@ impl Actions {
                 self.shown.insert(step.to_owned(), actions.iter().copied().collect());
                 self.shown_rules.insert(step.to_owned(), tools.get().unwrap_or_default());
             }
-            EventKind::CallEnded(_) | EventKind::CallSettled(_) => self.add_outcome(step, call),
+            EventKind::CallEnded(_) | EventKind::CallReconciled(_) => self.add_outcome(step, call),
             EventKind::CallFreed(_) => {
                 self.add_outcome(step, &CallEvent { answer: Raw::new(CallAnswer::NotHappened), ..call.clone() });
             }
@@ -117,14 +119,14 @@ impl Actions {
         Ok(())
     }
 
-    fn add_proposal(&mut self, number: u64, call: &CallEvent, made_in: &str) -> Result<(), String> {
+    fn add_proposal(&mut self, number: u64, call: &CallEvent, executed_in: &str) -> Result<(), String> {
         if !call.hashed.is_empty() {
             return Err(format!("action {number} has a hashed argument, which no approver can see"));
         }
-        let proposed = Action {
+        let proposed = RecordedAction {
             tool: call.tool.clone(),
             arguments: call.arguments().into(),
-            made_in: made_in.to_owned(),
+            executed_in: executed_in.to_owned(),
             possible_calls: BTreeSet::new(),
             is_skipped: false,
             results: Vec::new(),
@@ -132,9 +134,9 @@ impl Actions {
         self.add_action(number, proposed, &call.secrets)
     }
 
-    fn add_action(&mut self, number: u64, proposed: Action, secrets: &[String]) -> Result<(), String> {
-        let content = |action: &Action| {
-            (action.tool.clone(), action.made_in.clone(), canonical(&masked_like(secrets, &action.arguments)))
+    fn add_action(&mut self, number: u64, proposed: RecordedAction, secrets: &[String]) -> Result<(), String> {
+        let content = |action: &RecordedAction| {
+            (action.tool.clone(), action.executed_in.clone(), canonical(&masked_like(secrets, &action.arguments)))
         };
         let given = content(&proposed);
         if content(self.all.entry(number).or_insert(proposed)) == given {
@@ -144,7 +146,7 @@ impl Actions {
         }
     }
 
-    pub(super) fn add_made_by_hand(&mut self, call: &CallEvent) -> Result<(), String> {
+    pub(super) fn add_executed_by_hand(&mut self, call: &CallEvent) -> Result<(), String> {
         let own = call.action.unwrap_or(0);
         let action =
             self.all.get_mut(&own).ok_or("the record lacks the proposal of an action that was executed by hand")?;
@@ -156,11 +158,11 @@ impl Actions {
     }
 
     /// Adds a call that another cluster has announced. An error text continues "STEP calls TOOL".
-    pub(super) fn add_announced(&mut self, step: &str, call: &CallEvent, run: &RunData) -> Result<(), String> {
+    pub(super) fn add_foreign_intent(&mut self, step: &str, call: &CallEvent, run: &RunData) -> Result<(), String> {
         let Some(own) = call.action else { return Ok(()) };
         let given = Value::from(call.arguments());
         // A reference to a lost result stays as it was proposed.
-        let is_proposed = |action: &Action| {
+        let is_proposed = |action: &RecordedAction| {
             let proposed = masked_like(&call.secrets, &action.arguments);
             action.tool == call.tool && (proposed == given || self.is_equal(&proposed, &given))
         };
@@ -183,7 +185,7 @@ impl Actions {
         match (call.outcome.get(), call.answer.get()) {
             (Some(CallOutcome::Done), _) => action.results.push(call.result.clone().unwrap_or_default()),
             (_, Some(CallAnswer::Happened)) => action.results.push(call.note.clone().unwrap_or_default()),
-            (Some(CallOutcome::NotMade), _) => _ = action.possible_calls.remove(&call.number()),
+            (Some(CallOutcome::NotExecuted), _) => _ = action.possible_calls.remove(&call.number()),
             // The answer covers the earlier calls with the same idempotency key.
             (_, Some(answer @ (CallAnswer::NotHappened | CallAnswer::Skip))) => {
                 action.is_skipped |= answer == CallAnswer::Skip;
@@ -193,11 +195,11 @@ impl Actions {
         }
     }
 
-    /// The fixed actions of a making step, in their order.
+    /// The fixed actions of a executing step, in their order.
     fn queue(&self, step: &str, run: &RunData) -> Vec<u64> {
         let lists = self.fixed.iter().filter(|(proposer, _)| run.is_done(proposer));
         let mut seen = BTreeSet::new();
-        let own = lists.flat_map(|(_, list)| list).filter(|action| self.all[*action].made_in == step);
+        let own = lists.flat_map(|(_, list)| list).filter(|action| self.all[*action].executed_in == step);
         own.copied().filter(|action| seen.insert(*action)).collect()
     }
 
@@ -297,7 +299,7 @@ impl Actions {
         Ok(())
     }
 
-    fn judged(&self, own: &Action, queue: &[u64], rule: &RecordedRule) -> Option<JudgedArguments<'_>> {
+    fn judged(&self, own: &RecordedAction, queue: &[u64], rule: &RecordedRule) -> Option<JudgedArguments<'_>> {
         let queue: BTreeSet<_> = queue.iter().collect();
         let reading_rules = if rule.level.is_present() { ReadingRules::Declared } else { ReadingRules::Literal };
         let mut judged = JudgedArguments {
@@ -307,7 +309,9 @@ impl Actions {
             summed: Vec::new(),
             secrets: self.secrets.get(&own.tool),
         };
-        for (number, action) in self.all.iter().filter(|(_, it)| it.tool == own.tool && it.made_in == own.made_in) {
+        for (number, action) in
+            self.all.iter().filter(|(_, it)| it.tool == own.tool && it.executed_in == own.executed_in)
+        {
             if queue.contains(number) {
                 judged.queued.push(&action.arguments);
             }

@@ -76,7 +76,7 @@ impl Answers {
     }
 
     /// Adds a `call_settled` event. A record of 0.4.0 names the first of two people only there.
-    pub(super) fn add_settlement(&mut self, step: &str, by: &str, call: &CallEvent) {
+    pub(super) fn add_reconciliation(&mut self, step: &str, by: &str, call: &CallEvent) {
         if call.needs_second_person() {
             self.first_people.insert((step.to_owned(), call.number()), by.to_owned());
         }

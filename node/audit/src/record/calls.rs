@@ -7,9 +7,9 @@ use quorate_proto::views::{CallEvent, EventKind};
 
 /// The tool calls of one step, by number.
 #[derive(Default)]
-pub(super) struct StepCalls(BTreeMap<u64, Call>);
+pub(super) struct StepCalls(BTreeMap<u64, JournalCall>);
 
-struct Call {
+struct JournalCall {
     action: Option<u64>,
     tool: String,
     key: String,
@@ -30,8 +30,14 @@ enum CallValidity {
 impl StepCalls {
     pub(super) fn begin(&mut self, begun: &CallEvent, is_repeatable: bool) {
         let (tool, key) = (begun.tool.clone(), begun.key.clone());
-        let call =
-            Call { action: begun.action, tool, key, is_repeatable, is_done: false, standing: CallValidity::Counts };
+        let call = JournalCall {
+            action: begun.action,
+            tool,
+            key,
+            is_repeatable,
+            is_done: false,
+            standing: CallValidity::Counts,
+        };
         self.0.insert(begun.number(), call);
     }
 
@@ -40,7 +46,7 @@ impl StepCalls {
         let number = event.number();
         let Some(call) = self.0.get_mut(&number) else { return false };
         match (kind, event.outcome.get(), event.answer.get()) {
-            (EventKind::CallEnded(_), Some(CallOutcome::NotMade), _) if !call.is_done => {
+            (EventKind::CallEnded(_), Some(CallOutcome::NotExecuted), _) if !call.is_done => {
                 call.standing = CallValidity::Void;
             }
             (EventKind::CallEnded(_), Some(CallOutcome::Done), _) => {
@@ -49,15 +55,15 @@ impl StepCalls {
                     call.standing = CallValidity::Counts;
                 }
             }
-            (EventKind::CallSettled(_), _, Some(CallAnswer::Happened)) | (EventKind::CallMadeByHand(_), ..) => {
+            (EventKind::CallReconciled(_), _, Some(CallAnswer::Happened)) | (EventKind::CallExecutedByHand(_), ..) => {
                 call.is_done = true;
                 call.standing = CallValidity::Counts;
             }
-            (EventKind::CallSettled(_), ..) if event.needs_second_person() => {}
-            (EventKind::CallSettled(_), _, Some(CallAnswer::NotHappened | CallAnswer::Skip)) => {
+            (EventKind::CallReconciled(_), ..) if event.needs_second_person() => {}
+            (EventKind::CallReconciled(_), _, Some(CallAnswer::NotHappened | CallAnswer::Skip)) => {
                 self.free(number, CallValidity::Denied);
             }
-            (EventKind::CallSettled(_), _, Some(CallAnswer::Again)) | (EventKind::CallFreed(_), ..) => {
+            (EventKind::CallReconciled(_), _, Some(CallAnswer::Again)) | (EventKind::CallFreed(_), ..) => {
                 self.free(number, CallValidity::Void);
             }
             _ => {}

@@ -37,8 +37,10 @@ pub enum Gap {
     NoFourEyes,
     Limits,
     Allowed,
-    MadeByHand,
-    Announced,
+    #[serde(rename = "made_by_hand")]
+    ExecutedByHand,
+    #[serde(rename = "announced")]
+    ForeignIntent,
     Secret,
 }
 
@@ -109,10 +111,10 @@ impl Gap {
             Self::Secret => "A secret is masked, so only the server has checked it, and the results that repeat it",
             Self::Limits => "An action had limits across runs, which one record cannot show",
             Self::Allowed => "A person allowed a call that a limit or an intent record had stopped",
-            Self::Announced => {
+            Self::ForeignIntent => {
                 "Another cluster wrote an intent record for a call, so only its lost record of the run could show that the rules held"
             }
-            Self::MadeByHand => "A person executed an action by hand, so no rule has checked its arguments",
+            Self::ExecutedByHand => "A person executed an action by hand, so no rule has checked its arguments",
         }
     }
 }

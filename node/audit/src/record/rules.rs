@@ -81,15 +81,17 @@ impl RuleChecker {
                     self.answers.add_approver(step, first);
                 }
             }
-            EventKind::CallBegun(_) if call.announced_at.is_present() => return self.check_announced(step, &call),
+            EventKind::CallBegun(_) if call.foreign_intent_at.is_present() => {
+                return self.check_intent_recorded(step, &call);
+            }
             EventKind::CallBegun(_) => return self.check_call(step, &call),
-            EventKind::CallMadeByHand(_) => return self.check_made_by_hand(step, by, &kind, &call),
+            EventKind::CallExecutedByHand(_) => return self.check_executed_by_hand(step, by, &kind, &call),
             EventKind::Answered(answered) => return self.check_answer(step, by, &answered),
             EventKind::CallEnded(_)
             | EventKind::CallFreed(_)
-            | EventKind::CallSettled(_)
+            | EventKind::CallReconciled(_)
             | EventKind::CallRepeated(_) => {
-                self.answers.add_settlement(step, by, &call);
+                self.answers.add_reconciliation(step, by, &call);
                 if !self.calls.get_mut(step).is_some_and(|calls| calls.update(&kind, &call)) {
                     return Err(format!("the record lacks the start of call {} of {step}", call.number()));
                 }
@@ -219,22 +221,28 @@ impl RuleChecker {
     }
 
     /// The other cluster has applied the rules, and this record can lack its approvals.
-    fn check_announced(&mut self, step: &str, call: &CallEvent) -> Result<(), String> {
+    fn check_intent_recorded(&mut self, step: &str, call: &CallEvent) -> Result<(), String> {
         let place = format!("{step} calls {}", call.tool);
         self.calls.entry(step.to_owned()).or_default().begin(call, false);
-        let checked = self.actions.add_announced(step, call, &self.run);
+        let checked = self.actions.add_foreign_intent(step, call, &self.run);
         checked.map_err(|how| format!("the run breaks a rule of its actions: {place} {how}"))?;
-        self.coverage.add_gap(Gap::Announced, place);
+        self.coverage.add_gap(Gap::ForeignIntent, place);
         Ok(())
     }
 
     /// No rule holds for what a person does outside.
-    fn check_made_by_hand(&mut self, step: &str, by: &str, kind: &EventKind, call: &CallEvent) -> Result<(), String> {
+    fn check_executed_by_hand(
+        &mut self,
+        step: &str,
+        by: &str,
+        kind: &EventKind,
+        call: &CallEvent,
+    ) -> Result<(), String> {
         let calls = self.calls.entry(step.to_owned()).or_default();
         calls.begin(call, false);
         calls.update(kind, call);
-        self.coverage.add_gap(Gap::MadeByHand, format!("{step} calls {}, made by {by}", call.tool));
-        self.actions.add_made_by_hand(call)
+        self.coverage.add_gap(Gap::ExecutedByHand, format!("{step} calls {}, made by {by}", call.tool));
+        self.actions.add_executed_by_hand(call)
     }
 
     /// `address` is that of the person, if the rule needs it.
@@ -323,23 +331,23 @@ mod tests {
 
         let event = |what: &str, fields: &str| format!(r#"x {{"what":"call_{what}","step":"pay","call":1,{fields}}}"#);
         let ended = |outcome: &str| event("ended", &format!(r#""outcome":"{outcome}""#));
-        let settled = |answer: &str| event("settled", &format!(r#""answer":"{answer}""#));
+        let reconciled = |answer: &str| event("settled", &format!(r#""answer":"{answer}""#));
         for (between, allows_another) in [
             (vec![ended("not_made")], true),
             (vec![ended("failed")], false),
-            (vec![settled("not_happened")], true),
-            (vec![settled("happened")], false),
-            (vec![settled("not_happened"), ended("done")], false),
-            (vec![settled("not_happened"), settled("happened")], false),
+            (vec![reconciled("not_happened")], true),
+            (vec![reconciled("happened")], false),
+            (vec![reconciled("not_happened"), ended("done")], false),
+            (vec![reconciled("not_happened"), reconciled("happened")], false),
             (vec![freed.to_owned(), ended("done")], true),
-            (vec![ended("done"), event("repeated", r#""tool":"a/b""#), settled("again")], true),
+            (vec![ended("done"), event("repeated", r#""tool":"a/b""#), reconciled("again")], true),
             (vec![ended("done"), event("settled", r#""answer":"again","needsSecondPerson":true"#)], false),
         ] {
             let events = [vec![APPROVED.to_owned(), pay(1, 500)], between, vec![pay(2, 500)]].concat();
             let checked = check(&events.iter().map(String::as_str).collect::<Vec<_>>());
             assert_eq!(checked.is_ok(), allows_another, "{events:?}");
         }
-        assert!(check(&[&settled("happened")]).unwrap_err().ends_with("the start of call 1 of pay"));
+        assert!(check(&[&reconciled("happened")]).unwrap_err().ends_with("the start of call 1 of pay"));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Prints who has approved the calls of an audit log.
 
-use quorate_audit::log::{ApprovalCounts, Approvals, BrokenRule, MadeByHand, Override, UnapprovedCall};
+use quorate_audit::log::{ApprovalCounts, Approvals, BrokenRule, ExecutedByHand, Override, UnapprovedCall};
 use quorate_model::sentence::quantity;
 
 use crate::output::terminal::complete_table;
@@ -13,12 +13,12 @@ pub(super) fn print(approvals: &Approvals) {
         print_broken_rules(approvals);
         print_overrides(approvals);
     }
-    print_made_by_hand(&approvals.made_by_hand);
-    let Approvals { not_made, refused, of_test_runs, .. } = approvals;
-    if not_made + refused + of_test_runs > 0 {
+    print_executed_by_hand(&approvals.executed_by_hand);
+    let Approvals { not_executed, refused, of_test_runs, .. } = approvals;
+    if not_executed + refused + of_test_runs > 0 {
         println!(
             "Not counted: {} not executed, {refused} refused, {of_test_runs} of test runs.",
-            quantity(*not_made, "call")
+            quantity(*not_executed, "call")
         );
     }
 }
@@ -43,12 +43,12 @@ fn print_overrides(approvals: &Approvals) {
     println!("{}", complete_table(header, &approvals.overrides.iter().map(row).collect::<Vec<_>>()));
 }
 
-fn print_made_by_hand(all: &[MadeByHand]) {
+fn print_executed_by_hand(all: &[ExecutedByHand]) {
     if all.is_empty() {
         return;
     }
     println!("\nExecuted by hand, outside of all limits: {}", quantity(all.len() as u64, "case"));
-    let row = |found: &MadeByHand| {
+    let row = |found: &ExecutedByHand| {
         let call = found.call.map_or_default(|call| format!(" {call}"));
         let limits: Vec<_> = found.stopped_by.iter().map(|name| format!("limit {name}")).collect();
         [

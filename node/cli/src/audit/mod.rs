@@ -19,7 +19,7 @@ use quorate_service::operations::{Operations, who};
 use quorate_views::View;
 use sha2::{Digest, Sha256};
 
-pub(crate) use self::reconcile::settlement::{compare_with_server, settle};
+pub(crate) use self::reconcile::open_calls::{compare_with_server, reconcile_calls};
 use crate::client::{Client, Connection, Invalid};
 
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(2);

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use quorate_model::admin::ErrorBody;
-use quorate_model::routes::{Answer, JsonLines, Request, Route};
+use quorate_model::routes::{JsonLines, Request, ResponseBody, Route};
 use reqwest::{Method, RequestBuilder, StatusCode};
 use serde::Serialize;
 
@@ -145,7 +145,7 @@ pub fn request(route: impl Route) -> anyhow::Result<Request> {
     route.into_request().map_err(anyhow::Error::from_boxed)
 }
 
-fn read<A: Answer>(text: String) -> anyhow::Result<A> {
+fn read<A: ResponseBody>(text: String) -> anyhow::Result<A> {
     A::read(text).context("unexpected response; do the server and this command have the same version?")
 }
 

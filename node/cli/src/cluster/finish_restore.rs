@@ -11,7 +11,7 @@ use quorate_model::sentence::quantity;
 use quorate_statemachine::undone::UndoneKind;
 
 use super::undone;
-use crate::audit::{compare_with_server, settle};
+use crate::audit::{compare_with_server, reconcile_calls};
 use crate::client::Client;
 use crate::output::as_progress;
 use crate::output::suggestion::suggest;
@@ -20,7 +20,8 @@ use crate::process::action_limits::Limits;
 use crate::runs::restored;
 
 /// The tasks that this command can do, in their order.
-const KINDS: [Kind; 5] = [Kind::SkipRepeats, Kind::Release, Kind::SettleCalls, Kind::ConfirmLimits, Kind::ConfirmRuns];
+const KINDS: [Kind; 5] =
+    [Kind::SkipRepeats, Kind::Release, Kind::ReconcileCalls, Kind::ConfirmLimits, Kind::ConfirmRuns];
 
 /// Lead through all that is left after a restore or a recovery. Exits with status 0 only if nothing is left
 ///
@@ -87,7 +88,7 @@ impl FinishRestore {
         match kind {
             Kind::SkipRepeats => self.skip_repeats,
             Kind::Release => self.release,
-            Kind::SettleCalls => !self.statements.is_empty(),
+            Kind::ReconcileCalls => !self.statements.is_empty(),
             Kind::ConfirmLimits => self.confirm_limits,
             Kind::ConfirmRuns => self.confirm_runs.is_some(),
             Kind::CheckSteps | Kind::ApplyProcess | Kind::OtherOrganizations | Kind::Unknown => false,
@@ -130,7 +131,7 @@ impl Guide<'_> {
             let of_kind = || list.tasks.iter().filter(|task| task.kind == kind);
             let ready: Vec<_> = of_kind().filter(|task| task.obstacle.is_none() && task.waits_for.is_none()).collect();
             // Even if no call can be settled, the statement can have a payment that the restore has lost.
-            if kind == Kind::SettleCalls && !self.asks && (ready.is_empty() || self.options.dry_run) {
+            if kind == Kind::ReconcileCalls && !self.asks && (ready.is_empty() || self.options.dry_run) {
                 ensure_agreement(&compare_with_server(&self.client, &self.options.statements).await?)?;
             }
             if self.options.dry_run {
@@ -158,10 +159,10 @@ impl Guide<'_> {
                 Kind::SkipRepeats => self.skip_repeats().await?,
                 Kind::Release => undone::release(&self.client, !self.asks, &self.options.consent).await?,
                 // One statement is for all processes.
-                Kind::SettleCalls if number == tasks.len() => self.settle_calls().await?,
+                Kind::ReconcileCalls if number == tasks.len() => self.reconcile_calls().await?,
                 Kind::ConfirmLimits => self.confirm_limits(process).await?,
                 Kind::ConfirmRuns => self.confirm_runs(process).await?,
-                Kind::SettleCalls
+                Kind::ReconcileCalls
                 | Kind::CheckSteps
                 | Kind::ApplyProcess
                 | Kind::OtherOrganizations
@@ -183,7 +184,7 @@ impl Guide<'_> {
         Ok(())
     }
 
-    async fn settle_calls(&self) -> anyhow::Result<()> {
+    async fn reconcile_calls(&self) -> anyhow::Result<()> {
         let mut statements = self.options.statements.clone();
         if self.asks {
             let file = ask("File of the bank's statement (or Enter, to do this later):")?;
@@ -193,7 +194,7 @@ impl Guide<'_> {
             statements.push(file.into());
         }
         let report = compare_with_server(&self.client, &statements).await?;
-        settle(&self.client, &report, !self.asks).await?;
+        reconcile_calls(&self.client, &report, !self.asks).await?;
         ensure_agreement(&report)
     }
 

@@ -1,6 +1,6 @@
 //! `quorate backup waive`, `quorate backup move` and `quorate cluster reclaim`.
 
-use quorate_model::admin::{MoveRequest, MovedAnnouncements, ReclaimRequest, Reclaimed, StoreWaiver, WaiveRequest};
+use quorate_model::admin::{MoveRequest, MovedIntentRecords, ReclaimRequest, Reclaimed, StoreWaiver, WaiveRequest};
 use quorate_model::routes;
 
 use crate::client::Client;
@@ -20,12 +20,12 @@ pub async fn waive(client: &Client, url: &str, yes: bool) -> anyhow::Result<()> 
     client.run(request(false), print).await
 }
 
-pub async fn move_announcements(client: &Client, from: &str) -> anyhow::Result<()> {
-    let mut total = MovedAnnouncements { copied: 0, next: None };
+pub async fn move_intent_records(client: &Client, from: &str) -> anyhow::Result<()> {
+    let mut total = MovedIntentRecords { copied: 0, next: None };
     loop {
         let body = MoveRequest { from: from.to_owned(), after: total.next };
         let part = client.send(routes::MoveStore { body }).await?;
-        total = MovedAnnouncements { copied: total.copied + part.copied, next: part.next };
+        total = MovedIntentRecords { copied: total.copied + part.copied, next: part.next };
         if total.next.is_none() {
             break;
         }

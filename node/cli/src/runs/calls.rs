@@ -130,7 +130,7 @@ fn describe(page: &CallPage, call: &ListedCall) -> String {
         let warning = if call.same_person { " (the requester has approved it)" } else { "" };
         lines.push(format!("Approved by: {approvers}{warning}"));
     }
-    lines.extend(call.settled_by.as_deref().map(|id| format!("Reconciled by: {}", page.name(id))));
+    lines.extend(call.reconciled_by.as_deref().map(|id| format!("Reconciled by: {}", page.name(id))));
     lines.extend(call.reason.as_deref().map(|reason| format!("Reason: {reason}")));
     lines.iter().map(|text| line(text)).collect::<Vec<_>>().join("\n  ")
 }

@@ -6,9 +6,9 @@ pub(crate) mod calls;
 mod choice;
 pub(crate) mod escalations;
 mod event;
+pub(crate) mod reconcile;
 mod repair;
 pub(crate) mod restored;
-pub(crate) mod settle;
 pub(crate) mod story;
 pub(crate) mod view;
 mod watch;
@@ -25,9 +25,9 @@ use reqwest::Method;
 use self::choice::RunChoice;
 use self::escalations::GiveBack;
 use self::event::Event;
+use self::reconcile::Reconcile;
 use self::repair::Repair;
 use self::restored::Restored;
-use self::settle::Settle;
 use self::story::journal;
 use self::view::{context, run_text, state_text};
 use self::watch::watch;
@@ -109,7 +109,7 @@ enum RunsCommand {
     #[command(flatten)]
     Restored(Restored),
     #[command(flatten)]
-    Settle(Settle),
+    Reconcile(Reconcile),
 }
 
 #[derive(Args)]
@@ -202,7 +202,7 @@ impl Runs {
             RunsCommand::Release(hold) => hold.run(&self.connection, false).await,
             RunsCommand::Erase(erase) => erase.run(&self.connection).await,
             RunsCommand::Repair(repair) => repair.run(&self.connection.open()?).await,
-            RunsCommand::Settle(command) => command.run(&self.connection.open()?).await,
+            RunsCommand::Reconcile(command) => command.run(&self.connection.open()?).await,
             RunsCommand::GiveBack(command) => command.run(&self.connection.open()?).await,
             RunsCommand::Restored(command) => command.run(&self.connection.open()?).await,
         }

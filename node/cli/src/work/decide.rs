@@ -7,7 +7,7 @@ use anyhow::{Context, anyhow, bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use clap::{Args, ValueEnum};
-use quorate_model::admin::{MadeByHandRequest, SkipActionRequest};
+use quorate_model::admin::{ExecutedByHandRequest, SkipActionRequest};
 use quorate_model::routes;
 use quorate_model::sentence::{AWAITS_SECOND_PERSON, after_without_process};
 use quorate_model::view::offer_of;
@@ -25,7 +25,7 @@ use crate::client::mcp::Mcp;
 use crate::client::upload::upload;
 use crate::output::terminal::{ask, confirm, is_interactive, line};
 use crate::runs::get_run;
-use crate::runs::settle::warn_of_repeats;
+use crate::runs::reconcile::warn_of_repeats;
 use crate::runs::story::journal;
 use crate::runs::view::{context, item_text, state_text};
 
@@ -92,7 +92,8 @@ enum Decision {
     Skipped,
     /// You have executed the action that has stopped the step yourself. It counts in its limits
     #[value(alias = "made_by_hand")]
-    MadeByHand,
+    #[value(name = "made-by-hand")]
+    ExecutedByHand,
     /// End the run as failed
     Failed,
 }
@@ -110,7 +111,7 @@ impl Decision {
             Self::Corrected => Answer::Correct,
             Self::Returned => Answer::Return,
             Self::Skipped => Answer::Skip,
-            Self::MadeByHand => Answer::MadeByHand,
+            Self::ExecutedByHand => Answer::ExecutedByHand,
             Self::Failed => Answer::Fail,
         }
     }
@@ -172,7 +173,7 @@ impl Decide {
         if let Some(asked) = item.escalation.as_ref().filter(|_| offer.has_stopped_call() && decision == releasing) {
             let lines: Vec<_> = asked.note.lines().map(line).collect();
             eprintln!("Returning the step executes this call anyway:\n  {}\n", lines.join("\n  "));
-        } else if offer.return_makes_calls() && decision == releasing {
+        } else if offer.return_executes_calls() && decision == releasing {
             eprintln!("Returning the step lets the agents execute its open calls.\n");
         }
         if offer.checks_again && decision == releasing {
@@ -219,7 +220,7 @@ impl Decide {
                 arguments.set(name, text.as_str());
             }
         }
-        let sent = if matches!(decision, Decision::Skipped | Decision::MadeByHand) {
+        let sent = if matches!(decision, Decision::Skipped | Decision::ExecutedByHand) {
             self.send_to_admin_api(mcp, connection, &view.run.id, item, decision).await
         } else {
             mcp.change(Some(view.run.id.as_str()), "decide", arguments).await
@@ -255,8 +256,8 @@ impl Decide {
         } else {
             let reference =
                 self.reference.clone().context("made-by-hand needs --reference, such as the id of the payment")?;
-            let body = MadeByHandRequest { snapshot, reference };
-            connection.open()?.send(routes::RecordMadeByHand { item, body }).await?;
+            let body = ExecutedByHandRequest { snapshot, reference };
+            connection.open()?.send(routes::RecordExecutedByHand { item, body }).await?;
         }
         get_run(mcp, run).await.context("your decision is recorded, but the run cannot be read")
     }
@@ -281,7 +282,7 @@ impl Decide {
                 "--{option} is possible only with completed; remove it"
             );
         }
-        let is_by_hand = decision == Decision::MadeByHand;
+        let is_by_hand = decision == Decision::ExecutedByHand;
         ensure!(self.reference.is_none() || is_by_hand, "--reference is possible only with made-by-hand; remove it");
         ensure!(self.note.is_none() || !is_by_hand, "made-by-hand takes no --note; use --reference");
         self.amend.refuse_unused(decision.answer())
@@ -333,7 +334,7 @@ impl Decide {
             Decision::Rejected | Decision::Returned | Decision::Skipped | Decision::Failed if self.note.is_none() => {
                 self.note = answer(ask("Why:")?);
             }
-            Decision::MadeByHand if self.reference.is_none() => {
+            Decision::ExecutedByHand if self.reference.is_none() => {
                 self.reference = answer(ask("Reference, such as the id of the payment:")?);
             }
             Decision::Approved
@@ -341,7 +342,7 @@ impl Decide {
             | Decision::Rejected
             | Decision::Returned
             | Decision::Skipped
-            | Decision::MadeByHand
+            | Decision::ExecutedByHand
             | Decision::Failed => {}
         }
         Ok(())

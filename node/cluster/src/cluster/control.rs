@@ -21,7 +21,7 @@ use tokio::task::JoinHandle;
 
 use super::bootstrap::{BootstrapSettings, Identity};
 use super::clock_jump::{Jump, JumpAge};
-use super::decide::{Action, Observations, decide};
+use super::decide::{ControlAction, Observations, decide};
 use super::fitness::{Candidacy, ClockConfirmation, DiskHealth, UnfitReason, UnfitReasons, candidacy, judge_clock};
 use super::joining::check_joining;
 use super::leaving::{LEAVING, RefusalAdvice, release_a_node};
@@ -325,7 +325,7 @@ impl Control {
         });
     }
 
-    async fn act(&self, topology: &Topology, actions: Vec<Action>) {
+    async fn act(&self, topology: &Topology, actions: Vec<ControlAction>) {
         self.follow_feature_level(topology.feature_level).await;
         let update = self.member.as_ref().and_then(|member| {
             member.update_address_book(topology, &self.groups);
@@ -350,27 +350,27 @@ impl Control {
         tracing::info!(level, "the cluster uses a new feature level");
     }
 
-    async fn execute(&self, topology: &Topology, action: Action) {
+    async fn execute(&self, topology: &Topology, action: ControlAction) {
         match action {
-            Action::OpenShards => match self.groups.open_added_shards().await {
+            ControlAction::OpenShards => match self.groups.open_added_shards().await {
                 Ok(()) => tracing::info!("opened the added shards"),
                 Err(e) => tracing::error!(reason = %e, "cannot open a new shard"),
             },
-            Action::TransferLeaderToAny(group) => self.groups.transfer_leader_to_any(group).await,
-            Action::GiveUpLeadership(group) => self.groups.give_up_leadership(group).await,
-            Action::TransferLeader(group, to) => self.groups.transfer_leader(group, to).await,
-            Action::ChangeMembers(group, change) => self.change_members(group, change).await,
-            Action::ReleaseNode(nodes) => release_a_node(&self.groups, nodes).await,
-            Action::CheckJoining => check_joining(&self.groups).await,
-            Action::DeleteReplica(group) => self.groups.delete_replica(group).await,
-            Action::PlanReplicas => self.plan_replicas(topology).await,
-            Action::RemoveDeadNode(dead) => self.remove_dead_node(topology, dead).await,
-            Action::AddShards(shards) => {
+            ControlAction::TransferLeaderToAny(group) => self.groups.transfer_leader_to_any(group).await,
+            ControlAction::GiveUpLeadership(group) => self.groups.give_up_leadership(group).await,
+            ControlAction::TransferLeader(group, to) => self.groups.transfer_leader(group, to).await,
+            ControlAction::ChangeMembers(group, change) => self.change_members(group, change).await,
+            ControlAction::ReleaseNode(nodes) => release_a_node(&self.groups, nodes).await,
+            ControlAction::CheckJoining => check_joining(&self.groups).await,
+            ControlAction::DeleteReplica(group) => self.groups.delete_replica(group).await,
+            ControlAction::PlanReplicas => self.plan_replicas(topology).await,
+            ControlAction::RemoveDeadNode(dead) => self.remove_dead_node(topology, dead).await,
+            ControlAction::AddShards(shards) => {
                 tracing::info!(shards = shards.end, "adding shards, so that each node has one");
                 let (from, placement) = (shards.start, topology.place_new_shards(shards));
                 self.change_catalog(NodeCommand::AddShards { from, placement }).await;
             }
-            Action::RaiseFeatureLevel(level, nodes) => {
+            ControlAction::RaiseFeatureLevel(level, nodes) => {
                 self.change_catalog(NodeCommand::RaiseFeatureLevel { level, nodes }).await;
             }
         }

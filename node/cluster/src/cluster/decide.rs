@@ -54,7 +54,7 @@ pub struct Observations {
 
 /// Something to do. An action that fails does no harm. The next iteration decides it again.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Action {
+pub enum ControlAction {
     /// Open the groups of shards that were added.
     OpenShards,
     /// Let another voter lead the group, if it has no reason not to.
@@ -141,12 +141,12 @@ impl Observations {
     }
 }
 
-pub fn decide(observed: &Observations) -> Vec<Action> {
+pub fn decide(observed: &Observations) -> Vec<ControlAction> {
     let Observations { node, topology, unfit, stopping, groups, .. } = observed;
     let mut actions = Vec::new();
     let shards = groups.len().saturating_sub(1);
     if topology.shards.is_some_and(|known| usize::from(known) > shards) {
-        actions.push(Action::OpenShards);
+        actions.push(ControlAction::OpenShards);
     }
     let Some(catalog) = groups.iter().find(|group| group.group == GroupId::Catalog) else { return actions };
     let members = topology.planned_members(observed.catalog_voters(catalog), &catalog.members());
@@ -154,9 +154,9 @@ pub fn decide(observed: &Observations) -> Vec<Action> {
     let may_lead = unfit.is_empty() && !stopping;
     for group in groups.iter().filter(|group| group.leads) {
         if *stopping || candidacy(unfit) != Candidacy::Always {
-            actions.push(Action::GiveUpLeadership(group.group));
+            actions.push(ControlAction::GiveUpLeadership(group.group));
         } else if !may_lead {
-            actions.push(Action::TransferLeaderToAny(group.group));
+            actions.push(ControlAction::TransferLeaderToAny(group.group));
         }
         // A single node has no topology and is the only member of its groups.
         if topology.nodes.is_empty() {
@@ -171,32 +171,34 @@ pub fn decide(observed: &Observations) -> Vec<Action> {
             && let Some(leader) = leaders.get(&group.group).filter(|leader| may_lead && *leader != node)
         {
             // Not while a new voter gets its snapshot: the next leader would send it again from the start.
-            actions.extend(group.voters.contains(leader).then_some(Action::TransferLeader(group.group, *leader)));
+            actions
+                .extend(group.voters.contains(leader).then_some(ControlAction::TransferLeader(group.group, *leader)));
         }
     }
     for group in groups.iter().filter(|group| !group.leads && group.stopped.is_none() && group.has_rows()) {
         if topology.hosts().any(|(hosted, nodes)| hosted == group.group && !nodes.contains(node)) {
-            actions.push(Action::DeleteReplica(group.group));
+            actions.push(ControlAction::DeleteReplica(group.group));
         }
     }
     // A group makes one change of its members at a time.
-    let changes_catalog = actions.iter().any(|action| matches!(action, Action::ChangeMembers(GroupId::Catalog, _)));
+    let changes_catalog =
+        actions.iter().any(|action| matches!(action, ControlAction::ChangeMembers(GroupId::Catalog, _)));
     if catalog.leads && !changes_catalog {
         let learners = catalog.learners.difference(&catalog.voters).copied();
         let leaving: NodeSet =
             learners.filter(|node| topology.is_removed(*node) && !topology.is_placed(*node)).collect();
-        actions.extend((!leaving.is_empty()).then_some(Action::ReleaseNode(leaving)));
+        actions.extend((!leaving.is_empty()).then_some(ControlAction::ReleaseNode(leaving)));
     }
-    actions.extend(observed.is_joining.then_some(Action::CheckJoining));
+    actions.extend(observed.is_joining.then_some(ControlAction::CheckJoining));
     if catalog.leads && (observed.planner_is_due || !topology.is_placement_optimal()) {
-        actions.push(Action::PlanReplicas);
+        actions.push(ControlAction::PlanReplicas);
     }
     if catalog.leads {
-        actions.extend(observed.missing_shards().map(Action::AddShards));
+        actions.extend(observed.missing_shards().map(ControlAction::AddShards));
     }
     let dead = observed.dead_nodes();
     if catalog.leads && !dead.is_empty() {
-        actions.push(Action::RemoveDeadNode(dead));
+        actions.push(ControlAction::RemoveDeadNode(dead));
     }
     // A removed node may vote until it has left the catalog group. With an older release, it would stop at the new level.
     if catalog.leads
@@ -204,7 +206,7 @@ pub fn decide(observed: &Observations) -> Vec<Action> {
         && let Some(NextLevel::From(level, at)) = topology.next_level(&observed.releases, observed.upgrade_after)
         && at <= observed.now
     {
-        actions.push(Action::RaiseFeatureLevel(level, observed.releases.keys().copied().collect()));
+        actions.push(ControlAction::RaiseFeatureLevel(level, observed.releases.keys().copied().collect()));
     }
     actions
 }
@@ -281,7 +283,7 @@ mod tests {
     #[test]
     fn a_voter_stays_if_another_has_just_died() {
         let mut observed = leading(observed(&[1, 2, 3], &[1, 2]), 1);
-        assert_eq!(decide(&observed), [Action::ChangeMembers(SHARD, MemberChange::Remove(3))]);
+        assert_eq!(decide(&observed), [ControlAction::ChangeMembers(SHARD, MemberChange::Remove(3))]);
         observed.disconnected_for.insert(2, Duration::ZERO);
         assert_eq!(decide(&observed), []);
     }
@@ -290,7 +292,7 @@ mod tests {
     fn the_level_waits_until_a_removed_node_has_left() {
         let release = |newest| Release { levels: FeatureLevels { oldest: 1, newest }, since: Timestamp(0) };
         let rises = |observed: &Observations| {
-            decide(observed).iter().any(|action| matches!(action, Action::RaiseFeatureLevel(..)))
+            decide(observed).iter().any(|action| matches!(action, ControlAction::RaiseFeatureLevel(..)))
         };
         let mut observed = catalog(&[1, 2, 3, 4], &[1, 2, 3], &[]);
         (observed.topology.feature_level, observed.topology.nodes[3].1.removed) = (1, true);
@@ -303,11 +305,11 @@ mod tests {
     }
 
     /// A description, what node 1 observes, and its actions.
-    type Case = (&'static str, Observations, Vec<Action>);
+    type Case = (&'static str, Observations, Vec<ControlAction>);
 
     #[test]
     fn actions() {
-        use Action::{
+        use ControlAction::{
             ChangeMembers, DeleteReplica, GiveUpLeadership, OpenShards, PlanReplicas, RaiseFeatureLevel,
             RemoveDeadNode, TransferLeader, TransferLeaderToAny,
         };
@@ -410,9 +412,12 @@ mod tests {
             observed.topology.placement.insert(0, set(placed));
             decide(&observed)
         };
-        assert_eq!(actions(&[1, 2, 3, 4], &[1, 2, 3]), [Action::ChangeMembers(CATALOG, MemberChange::Demote(4))]);
-        assert_eq!(actions(&[1, 2, 3], &[1, 2, 4]), [Action::PlanReplicas]);
-        assert_eq!(actions(&[1, 2, 3], &[1, 2, 3]), [Action::ReleaseNode(set(&[4]))]);
+        assert_eq!(
+            actions(&[1, 2, 3, 4], &[1, 2, 3]),
+            [ControlAction::ChangeMembers(CATALOG, MemberChange::Demote(4))]
+        );
+        assert_eq!(actions(&[1, 2, 3], &[1, 2, 4]), [ControlAction::PlanReplicas]);
+        assert_eq!(actions(&[1, 2, 3], &[1, 2, 3]), [ControlAction::ReleaseNode(set(&[4]))]);
     }
 
     #[test]
@@ -452,14 +457,14 @@ mod tests {
             observed.releases = (1..=3).map(|node| (node, release)).collect();
             (observed.adds_shards, observed.topology.feature_level) = (true, FeatureLevels::SERVED.newest);
             change(&mut observed);
-            decide(&observed).into_iter().find(|action| matches!(action, Action::AddShards(_)))
+            decide(&observed).into_iter().find(|action| matches!(action, ControlAction::AddShards(_)))
         };
-        assert_eq!(added(|_| {}), Some(Action::AddShards(1..3)));
+        assert_eq!(added(|_| {}), Some(ControlAction::AddShards(1..3)));
         let remove_third = |observed: &mut Observations| {
             observed.topology.nodes[2].1.removed = true;
             observed.topology.placement.insert(0, set(&[1, 2]));
         };
-        assert_eq!(added(remove_third), Some(Action::AddShards(1..2)));
+        assert_eq!(added(remove_third), Some(ControlAction::AddShards(1..2)));
         assert_eq!(
             added(|observed| drop(observed.topology.placement.insert(0, set(&[1])))),
             None,

@@ -26,7 +26,7 @@ impl Group<'_> {
 impl ClusterSurvey {
     /// Settled: all nodes serve, removed nodes are gone, and all groups have their planned replicas. `nodes`: how many nodes the
     /// cluster should have. With it, the cluster may be smaller than the replication factor.
-    pub fn why_unsettled(&self, nodes: Option<usize>) -> Vec<String> {
+    pub fn why_unreconciled(&self, nodes: Option<usize>) -> Vec<String> {
         let (present, factor) = (self.present(), usize::from(self.topology.replication_factor));
         let mut why = Vec::new();
         match nodes {

@@ -122,7 +122,7 @@ fn settled() {
             "a replica of shard 0 will move: shard 0 has 2 of 3 replicas",
         ),
     ] {
-        check(&cluster.survey().why_unsettled(nodes), expected);
+        check(&cluster.survey().why_unreconciled(nodes), expected);
     }
 }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use quorate_raft::raft::{MemberChange, ReplicaStats};
 
-use super::decide::Action;
+use super::decide::ControlAction;
 use super::placement::NodeSet;
 
 /// The planned members of a Raft group.
@@ -18,8 +18,8 @@ pub struct Members {
 }
 
 /// Returns the next change of members on the way to `planned`. `node` leads the group, and `group` is its replica.
-pub fn next_change(node: u64, group: &ReplicaStats, planned: &Members) -> Option<Action> {
-    let change = |change| Action::ChangeMembers(group.group, change);
+pub fn next_change(node: u64, group: &ReplicaStats, planned: &Members) -> Option<ControlAction> {
+    let change = |change| ControlAction::ChangeMembers(group.group, change);
     if group.is_joint {
         return Some(change(MemberChange::LeaveJoint));
     }
@@ -48,7 +48,7 @@ pub fn next_change(node: u64, group: &ReplicaStats, planned: &Members) -> Option
         return None;
     }
     if gone == node {
-        return Some(Action::GiveUpLeadership(group.group));
+        return Some(ControlAction::GiveUpLeadership(group.group));
     }
     let removal = if stays_learner(&gone) { MemberChange::Demote(gone) } else { MemberChange::Remove(gone) };
     keeps_majority(node, group, |voters| voters.remove(&gone)).then_some(change(removal))
@@ -70,10 +70,10 @@ mod tests {
     use super::*;
 
     const SHARD: GroupId = GroupId::Shard(0);
-    const TRANSFER: Option<Action> = Some(Action::GiveUpLeadership(SHARD));
+    const TRANSFER: Option<ControlAction> = Some(ControlAction::GiveUpLeadership(SHARD));
 
-    fn change(change: MemberChange) -> Action {
-        Action::ChangeMembers(SHARD, change)
+    fn change(change: MemberChange) -> ControlAction {
+        ControlAction::ChangeMembers(SHARD, change)
     }
 
     fn set(nodes: &[u64]) -> BTreeSet<u64> {
@@ -81,13 +81,18 @@ mod tests {
     }
 
     /// The next step of leader 1. The planned members are the voters `vote` and the learners `learn`.
-    fn step_to(voters: &[u64], learners: &[u64], follow: &[u64], (vote, learn): (&[u64], &[u64])) -> Option<Action> {
+    fn step_to(
+        voters: &[u64],
+        learners: &[u64],
+        follow: &[u64],
+        (vote, learn): (&[u64], &[u64]),
+    ) -> Option<ControlAction> {
         let (voters, learners, in_sync) = (set(voters), set(learners), set(follow));
         let group = ReplicaStats { voters, learners, in_sync, ..ReplicaStats::empty(SHARD) };
         next_change(1, &group, &Members { voters: set(vote), learners: set(learn) })
     }
 
-    fn step(voters: &[u64], learners: &[u64], follow: &[u64], wanted: &[u64]) -> Option<Action> {
+    fn step(voters: &[u64], learners: &[u64], follow: &[u64], wanted: &[u64]) -> Option<ControlAction> {
         step_to(voters, learners, follow, (wanted, &[]))
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use agentprocess::Question;
 use agentprocess::json::Object;
 use futures_util::future::BoxFuture;
-use quorate_proto::Answer;
+use quorate_proto::EvaluatorAnswer;
 
 use crate::rejection::Rejection;
 
@@ -40,7 +40,7 @@ impl EvaluatorRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Evaluated {
     pub model: String,
-    pub answers: Vec<Answer>,
+    pub answers: Vec<EvaluatorAnswer>,
     /// The number of tokens that the model has used, if it is known.
     pub tokens: u64,
 }

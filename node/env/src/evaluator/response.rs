@@ -3,7 +3,7 @@
 
 use agentprocess::json::{Number, Object, Value};
 use agentprocess::{Question, QuestionKind};
-use quorate_proto::Answer;
+use quorate_proto::EvaluatorAnswer;
 
 use super::EvaluatorError;
 use crate::evaluator::Evaluated;
@@ -27,17 +27,17 @@ pub fn parse_response(response: &Object, questions: &[Question]) -> Result<Evalu
     Ok(Evaluated { model: shortened(model), answers: answers.collect::<Result<_, _>>()?, tokens })
 }
 
-fn parse_answer(answer: &Object, question: &QuestionKind) -> Option<Answer> {
+fn parse_answer(answer: &Object, question: &QuestionKind) -> Option<EvaluatorAnswer> {
     Some(match question {
-        QuestionKind::YesNo { .. } => Answer::YesNo(probability(answer.get("probability")?)?),
+        QuestionKind::YesNo { .. } => EvaluatorAnswer::YesNo(probability(answer.get("probability")?)?),
         QuestionKind::Choice { one_of, .. } => {
             let name = answer.get("choice")?.as_str()?;
             one_of.iter().find(|(known, _)| known == name)?;
-            Answer::Choice { name: name.to_owned(), confidence: probability(answer.get("confidence")?)? }
+            EvaluatorAnswer::Choice { name: name.to_owned(), confidence: probability(answer.get("confidence")?)? }
         }
         QuestionKind::Rubric { levels, .. } => {
             let level = usize::try_from(answer.get("level")?.as_u64()?).ok().filter(|level| *level < levels.len())?;
-            Answer::Rubric { level, confidence: probability(answer.get("confidence")?)? }
+            EvaluatorAnswer::Rubric { level, confidence: probability(answer.get("confidence")?)? }
         }
     })
 }

@@ -4,8 +4,8 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use quorate_env::object_storage::LineStream;
 use quorate_model::routes::{
-    Answer as _, CreateAgentKey, ExportAuditLog, ExportRunRecord, JsonLines, ListAgentKeys, ListAuditEntries,
-    ListAuditKeys, ListChanges, RevokeAgentKey, ShowLimits,
+    CreateAgentKey, ExportAuditLog, ExportRunRecord, JsonLines, ListAgentKeys, ListAuditEntries, ListAuditKeys,
+    ListChanges, ResponseBody as _, RevokeAgentKey, ShowLimits,
 };
 use quorate_service::operations::{Auditor, Operator};
 

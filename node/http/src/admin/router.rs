@@ -13,7 +13,7 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, on};
 use futures_util::future::BoxFuture;
-use quorate_model::routes::{Answer, BASE_PATH, BodyKind, Received, Route};
+use quorate_model::routes::{BASE_PATH, BodyKind, Received, ResponseBody, Route};
 use quorate_proto::catalog::ChangeId;
 use quorate_service::operations::{OperationError, Operations};
 use utoipa::openapi::OpenApi;
@@ -94,7 +94,7 @@ pub(super) fn change_id<R: Route>(parts: &Parts, received: &Received) -> Result<
     extract::change_id(parts, if R::BODY.is_some() { &received.body } else { received.query.as_bytes() })
 }
 
-pub(super) fn respond<A: Answer>(answer: A) -> Handled {
+pub(super) fn respond<A: ResponseBody>(answer: A) -> Handled {
     let text = answer.into_text().map_err(|error| {
         tracing::error!(%error, "cannot encode a response");
         OperationError::Internal

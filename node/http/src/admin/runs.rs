@@ -2,9 +2,9 @@
 
 use quorate_model::routes::{
     CancelManyRuns, ConfirmRestoredRuns, Csv, DeclineStop, EndClaim, EraseRun, EscalateStep, ExportCalls, HoldRun,
-    ListCalls, ListEscalationGroups, ListPauses, ListRestoredRuns, ListRunCalls, ListStuckRuns, ListUnsettledCalls,
-    PauseDeletion, PauseWrites, PreviewRetention, ReleaseRun, RemindPeople, RemoveReader, RequestStop, ResumeDeletion,
-    ResumeWrites, ReturnGroup, SearchRuns, SettleCall, ShowRetention, ShowRun, ShowRunActions,
+    ListCalls, ListEscalationGroups, ListPauses, ListRestoredRuns, ListRunCalls, ListStuckRuns, ListUnreconciledCalls,
+    PauseDeletion, PauseWrites, PreviewRetention, ReconcileCall, ReleaseRun, RemindPeople, RemoveReader, RequestStop,
+    ResumeDeletion, ResumeWrites, ReturnGroup, SearchRuns, ShowRetention, ShowRun, ShowRunActions,
 };
 use quorate_service::operations::{Auditor, Human, Inspector, Operator, Owner, ServerOperator};
 
@@ -39,13 +39,14 @@ pub(super) fn add_routes(router: &mut AdminRouter) {
     router.change(async |ops, caller: Owner, id, EndClaim { run, body }| ops.end_claim(&caller, id, &run, body).await);
     router.route(async |ops, caller: Human, ListCalls { query }| ops.list_calls(&caller, &query).await);
     router.route(async |ops, caller: Human, ExportCalls { query }| ops.export_calls(&caller, &query).await.map(Csv));
-    router
-        .route(async |ops, caller: Inspector, ListUnsettledCalls { query }| ops.unsettled_calls(&caller, &query).await);
+    router.route(async |ops, caller: Inspector, ListUnreconciledCalls { query }| {
+        ops.unreconciled_calls(&caller, &query).await
+    });
     router.route(async |ops, caller: Inspector, ListRunCalls { run }| ops.run_calls(&caller, &run).await);
     router
         .route(async |ops, caller: Human, ShowRunActions { run, query }| ops.run_actions(&caller, &run, &query).await);
-    router.change(async |ops, caller: Owner, id, SettleCall { run, body }| {
-        ops.settle_call(&caller, id, &run, body).await
+    router.change(async |ops, caller: Owner, id, ReconcileCall { run, body }| {
+        ops.reconcile_call(&caller, id, &run, body).await
     });
     router.route(async |ops, caller: Inspector, ListEscalationGroups {}| ops.escalation_groups(&caller).await);
     router.change(async |ops, caller: Owner, id, ReturnGroup { group, body }| {

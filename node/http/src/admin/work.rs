@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_model::routes::{
-    ApproveSome, CorrectAction, EndSessions, ExplainRights, ListDeputies, ListWork, ReassignWork, RecordMadeByHand,
+    ApproveSome, CorrectAction, EndSessions, ExplainRights, ListDeputies, ListWork, ReassignWork, RecordExecutedByHand,
     ReleaseItem, RemoveDeputy, ReviewAccess, SetDeputy, SkipAction, TakeItem,
 };
 use quorate_proto::Caller;
@@ -17,8 +17,8 @@ pub(super) fn add_routes(router: &mut AdminRouter) {
     router.change(async |ops, caller: Human, id, SkipAction { item, body }| {
         ops.skip_action(&caller, id, &item, body).await
     });
-    router.change(async |ops, caller: Human, id, RecordMadeByHand { item, body }| {
-        ops.record_made_by_hand(&caller, id, &item, body).await
+    router.change(async |ops, caller: Human, id, RecordExecutedByHand { item, body }| {
+        ops.record_executed_by_hand(&caller, id, &item, body).await
     });
     router.change(async |ops, caller: Human, id, ApproveSome { item, body }| {
         ops.approve_some(&caller, id, &item, body).await

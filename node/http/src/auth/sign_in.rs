@@ -50,7 +50,7 @@ pub struct PendingSignIn {
 /// The parameters with which the issuer sends the browser back.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub struct Answer {
+pub struct IssuerRedirect {
     pub state: String,
     code: Option<String>,
     iss: Option<String>,
@@ -58,7 +58,7 @@ pub struct Answer {
     error_description: Option<String>,
 }
 
-impl Answer {
+impl IssuerRedirect {
     pub(super) fn code(&self) -> Result<&str, Refusal> {
         self.code.as_deref().ok_or_else(|| {
             let error = oauth_error(self.error.as_deref().unwrap_or("no code"), self.error_description.as_deref());
@@ -155,7 +155,7 @@ impl Authenticator {
     pub async fn finish_sign_in(
         &self,
         attempt: &PendingSignIn,
-        answer: &Answer,
+        answer: &IssuerRedirect,
         callback: &str,
     ) -> Result<SignedIn, AuthError> {
         let finish = async {
@@ -228,7 +228,7 @@ impl SignIn {
     pub(super) async fn try_made_up_code(&self, callback: &str) -> Result<(), Refusal> {
         let attempt = PendingSignIn::new(&self.id_tokens.issuer);
         let (code, iss) = (Some(attempt.state.clone()), Some(attempt.issuer.clone()));
-        self.tokens(&attempt, &Answer { code, iss, ..Answer::default() }, callback).await.map(drop)
+        self.tokens(&attempt, &IssuerRedirect { code, iss, ..IssuerRedirect::default() }, callback).await.map(drop)
     }
 
     fn client(&self, endpoints: &Endpoints, callback: &str) -> Result<Client, Refusal> {
@@ -262,7 +262,12 @@ impl SignIn {
     }
 
     /// Exchanges the code of the issuer's answer.
-    async fn tokens(&self, attempt: &PendingSignIn, answer: &Answer, callback: &str) -> Result<Tokens, Refusal> {
+    async fn tokens(
+        &self,
+        attempt: &PendingSignIn,
+        answer: &IssuerRedirect,
+        callback: &str,
+    ) -> Result<Tokens, Refusal> {
         let endpoints = self.endpoints().await?;
         // Otherwise one issuer could get the codes of another (RFC 9207).
         let requires_name = endpoints.authorization_response_iss_parameter_supported;

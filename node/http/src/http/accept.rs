@@ -14,14 +14,14 @@ use rmcp::transport::common::http_header::{
 };
 
 /// A call that the SDK would pass to its tool.
-pub struct Call {
+pub struct McpCall {
     pub id: RequestId,
     pub tool: &'static Tool,
     /// Results have a type since revision 2026-07-28 of the protocol.
     pub has_result_type: bool,
 }
 
-impl Call {
+impl McpCall {
     /// Reads a message without its arguments. Returns `None` if the SDK would refuse the call, or there is no such tool.
     pub fn accept(headers: &HeaderMap, message: &[u8], tools: &'static [Tool]) -> Option<Self> {
         // Cheaper than `ClientJsonRpcMessage`, which tries all kinds of requests.

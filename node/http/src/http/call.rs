@@ -18,7 +18,7 @@ use rmcp::model::{ErrorData, JsonRpcError};
 use tokio_util::task::TaskTracker;
 use tracing::Instrument as _;
 
-use super::accept::Call;
+use super::accept::McpCall;
 use super::bearer::UsedKey;
 use super::body::BodyReader;
 use super::memory_budget::{MemoryPermit, SMALL_BYTES};
@@ -53,7 +53,7 @@ impl Calls {
     /// `start` is when the request arrived.
     pub async fn answer(
         &self,
-        call: Call,
+        call: McpCall,
         arguments: Arguments,
         caller: Arc<Caller>,
         (request, extensions): (&HttpRequestId, &Extensions),
@@ -131,7 +131,7 @@ impl Calls {
     }
 
     /// The body of a response, and the outcome of the call.
-    fn body(&self, call: &Call, envelope: &Envelope, caller: &Caller) -> (Body, &'static str) {
+    fn body(&self, call: &McpCall, envelope: &Envelope, caller: &Caller) -> (Body, &'static str) {
         let text = |envelope: &Envelope| json_rpc::tool_result(&call.id, call.has_result_type, &envelope.text);
         if let Some(body) = transfer::text(text(envelope), &self.bodies, caller) {
             return (body, envelope.code());

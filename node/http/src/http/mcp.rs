@@ -20,7 +20,7 @@ use rmcp::transport::streamable_http_server::session::never::NeverSessionManager
 use rmcp::transport::streamable_http_server::{StreamableHttpServerConfig, StreamableHttpService};
 use tokio_util::task::TaskTracker;
 
-use super::accept::{Call, accepts_json, has_json_body};
+use super::accept::{McpCall, accepts_json, has_json_body};
 use super::body::{BodyReader, RequestBody};
 use super::call::{Arguments, Calls};
 use super::cancel::RunningTakes;
@@ -124,7 +124,7 @@ pub async fn handle<H: ServerHandler + Clone + Sync>(
         Err(response) => return response,
     };
     if let Some(arguments) = arguments
-        && let Some(call) = Call::accept(&parts.headers, &message, mcp.calls.tools.tools())
+        && let Some(call) = McpCall::accept(&parts.headers, &message, mcp.calls.tools.tools())
     {
         let _take = std::ptr::eq(call.tool, ToolId::Take.tool()).then(|| {
             // A cancelled take ends as it does when the server stops.

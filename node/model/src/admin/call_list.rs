@@ -134,10 +134,12 @@ pub struct ListedCall {
     /// `running`, `done`, `failed`, `unknown`, `not_made` or `refused`.
     pub outcome: String,
     /// Identity id of the person who said that it happened, or that it did not.
-    pub settled_by: Option<String>,
+    #[serde(rename = "settledBy")]
+    pub reconciled_by: Option<String>,
     /// Only of a call that another cluster, such as this one before a restore, was about to execute: when (RFC 3339).
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub announced_at: Option<String>,
+    #[serde(rename = "announcedAt")]
+    pub foreign_intent_at: Option<String>,
     /// The first 4 KiB of the tool's answer, or a person's reference.
     pub result: Option<String>,
     /// Why it was refused.
@@ -152,7 +154,7 @@ pub struct ListedCall {
 impl ListedCall {
     /// The identity ids that may be those of people.
     pub fn people(&self) -> impl Iterator<Item = &str> {
-        self.approved_by.iter().chain(&self.settled_by).chain([&self.requester]).map(String::as_str)
+        self.approved_by.iter().chain(&self.reconciled_by).chain([&self.requester]).map(String::as_str)
     }
 }
 

@@ -28,7 +28,8 @@ pub struct RecordedCall {
     pub at: String,
     /// Only of a call that another cluster, such as this one before a restore, was about to execute: when (RFC 3339).
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub announced_at: Option<String>,
+    #[serde(rename = "announcedAt")]
+    pub foreign_intent_at: Option<String>,
     /// `running`, `unknown`, `not_made` or `failed`. `done`: its result meets the rule of success. `answered`: the tool has answered,
     /// and has no such rule. `happened`: a person has said so. `made_by_hand`: a person has executed it herself.
     pub outcome: String,
@@ -36,7 +37,8 @@ pub struct RecordedCall {
     #[serde(default)]
     pub result: String,
     /// Whether it waits for a person.
-    pub unsettled: bool,
+    #[serde(rename = "unsettled")]
+    pub unreconciled: bool,
     /// Whether a person has let it no longer count.
     pub freed: bool,
     /// What an owner can answer now.
@@ -89,7 +91,7 @@ pub struct RunActions(pub Box<RawValue>);
 #[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
-pub struct UnsettledQuery {
+pub struct UnreconciledQuery {
     /// Name of a process.
     pub process: Option<String>,
     /// The `next` value of the previous page, with the same process.
@@ -99,7 +101,8 @@ pub struct UnsettledQuery {
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
-pub struct UnsettledCalls {
+#[schema(as = UnsettledCalls)]
+pub struct UnreconciledCalls {
     /// The oldest first.
     pub items: Vec<RecordedCall>,
     /// The `cursor` value for the next page. `null` on the last page.
@@ -108,7 +111,8 @@ pub struct UnsettledCalls {
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct SettleCallRequest {
+#[schema(as = SettleCallRequest)]
+pub struct ReconcileCallRequest {
     /// Id of the step.
     pub step: String,
     /// The number of the call in its step, from 1.
@@ -134,7 +138,8 @@ pub struct SkipActionRequest {
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub struct MadeByHandRequest {
+#[schema(as = MadeByHandRequest)]
+pub struct ExecutedByHandRequest {
     /// `snapshot` of the work item, as for the tool `decide`.
     pub snapshot: String,
     /// What identifies the action in the other system, such as the id of the payment. Later actions get it as its result.
@@ -170,11 +175,12 @@ pub struct CorrectRequest {
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct SettledCall {
+#[schema(as = SettledCall)]
+pub struct ReconciledCall {
     pub run: String,
     pub step: String,
     pub call: u32,
-    pub result: SettleResult,
+    pub result: ReconcileResult,
     /// After a dry run: the call.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub found: Option<RecordedCall>,
@@ -184,14 +190,15 @@ pub struct SettledCall {
 /// owner gives the same answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum SettleResult {
+#[schema(as = SettleResult)]
+pub enum ReconcileResult {
     Resumed,
     Recorded,
     NeedsSecondPerson,
     DryRun,
 }
 
-impl SettleResult {
+impl ReconcileResult {
     pub fn text(self) -> &'static str {
         match self {
             Self::Resumed => "Your answer is recorded. The agents go on with the step.",

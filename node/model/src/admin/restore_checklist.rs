@@ -32,7 +32,8 @@ pub enum ChecklistScope {
 pub enum RestoreTaskKind {
     SkipRepeats,
     Release,
-    SettleCalls,
+    #[serde(rename = "settle_calls")]
+    ReconcileCalls,
     ConfirmLimits,
     ConfirmRuns,
     CheckSteps,
@@ -92,7 +93,7 @@ impl RestoreTask {
         match self.kind {
             RestoreTaskKind::SkipRepeats => format!("Skip {} of messages and schedules", count("duplicate")),
             RestoreTaskKind::Release => "End maintenance mode".to_owned(),
-            RestoreTaskKind::SettleCalls => format!("Reconcile {} of unknown outcome in {process}", count("call")),
+            RestoreTaskKind::ReconcileCalls => format!("Reconcile {} of unknown outcome in {process}", count("call")),
             RestoreTaskKind::ConfirmLimits => format!("Confirm the limits of {process}"),
             RestoreTaskKind::ConfirmRuns => format!("Cancel or confirm {} of {process}", count("run")),
             RestoreTaskKind::CheckSteps => format!("Check {} of {process}", count("step")),
@@ -108,7 +109,7 @@ impl RestoreTask {
                 "They happened in the lost time. Those that you do not skip happen again when maintenance mode ends."
             }
             RestoreTaskKind::Release => "Until then, schedules, messages, deletion and steps with writing tools wait.",
-            RestoreTaskKind::SettleCalls => {
+            RestoreTaskKind::ReconcileCalls => {
                 "The old cluster may have executed them. A bank statement reconciles many at once. A person answers for the rest."
             }
             RestoreTaskKind::ConfirmLimits => {
@@ -137,7 +138,7 @@ impl RestoreTask {
             _ if self.obstacle.is_some() => Vec::new(),
             RestoreTaskKind::SkipRepeats => vec![finish("--skip-repeats")],
             RestoreTaskKind::Release => vec![finish("--release")],
-            RestoreTaskKind::SettleCalls => vec![finish("--statement FILE"), list("calls")],
+            RestoreTaskKind::ReconcileCalls => vec![finish("--statement FILE"), list("calls")],
             RestoreTaskKind::ConfirmLimits => vec![finish("--confirm-limits")],
             RestoreTaskKind::ConfirmRuns => vec![list("restored"), finish("--confirm-runs NOTE")],
             RestoreTaskKind::CheckSteps => vec![list("restored"), "runs escalations".to_owned()],

@@ -54,7 +54,8 @@ pub struct MoveRequest {
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct MovedAnnouncements {
+#[schema(as = MovedAnnouncements)]
+pub struct MovedIntentRecords {
     /// The number of objects in this part.
     pub copied: u64,
     /// Send it as `after` to go on. `null`: the cluster no longer needs the earlier store.

@@ -48,7 +48,7 @@ pub fn map_notes(controls: &Controls, titles: &Titles) -> Notes {
                 .collect();
         }
         let format = FormatWithTitles(&in_utc, titles);
-        let rules = controls.tools.actions().filter(|it| it.made_in == step);
+        let rules = controls.tools.actions().filter(|it| it.executed_in == step);
         let reasons = rules.flat_map(|BoundAction { tool, action, .. }| match action.tier(&need.approval) {
             Some(tier) if tier.has_threshold() => short_reasons(action, tier, &format),
             Some(_) => vec![format!("it calls {tool}")],
@@ -79,7 +79,7 @@ pub fn approval_sentences(controls: &Controls, approval: &str, format: AnyFormat
             return sentence(step, need, format);
         }
         let reasons: Vec<_> = rules()
-            .filter(|(_, bound)| bound.made_in == step)
+            .filter(|(_, bound)| bound.executed_in == step)
             .map(|(tier, bound)| {
                 threshold(bound.action, tier, format).unwrap_or_else(|| format!("it calls {}", bound.tool))
             })

@@ -298,8 +298,11 @@ pub(super) fn restrict(own: &mut ToolRules, limit: &ToolRules, weaker: &mut Weak
     for (step, tools) in limit.steps.iter().chain(&before.steps).collect::<BTreeMap<_, _>>() {
         let is_listed = before.steps.contains_key(step);
         // The section `actions` reports its own rules.
-        let has_actions = before.makes_actions(step);
-        weaker.report(!is_listed && !limit.makes_actions(step), &format!("tools.{step}: the step can use other tools"));
+        let has_actions = before.executes_actions(step);
+        weaker.report(
+            !is_listed && !limit.executes_actions(step),
+            &format!("tools.{step}: the step can use other tools"),
+        );
         let mut kept = BTreeMap::new();
         for tool in tools.keys() {
             let Some(rule) = rule_in(&before, step, tool) else { continue };

@@ -2,7 +2,7 @@
 
 use crate::admin::{
     AddShardsRequest, AdvanceClockRequest, BackupRequested, BackupStatus, ClusterPlan, ClusterStatus, DeletionStatus,
-    Drained, Gate, GateQuery, JoinToken, JoinTokenRequest, MoveRequest, MovedAnnouncements, NodeDiagnostics,
+    Drained, Gate, GateQuery, JoinToken, JoinTokenRequest, MoveRequest, MovedIntentRecords, NodeDiagnostics,
     ReclaimRequest, Reclaimed, ReleaseRequest, RemoveQuery, Removed, RestoreChecklist, RestoreStatus, ShardCount,
     SigningKey, SigningKeys, SkipRequest, StoreWaiver, TestClock, WaiveRequest,
 };
@@ -114,7 +114,7 @@ routes! {
 
     /// Copies intent records from an earlier store to `backup.url`, for about five seconds. Repeat it until `next` is `null`.
     POST "/backup/move" as move_store
-    MoveStore() body(MoveRequest) -> MovedAnnouncements [
+    MoveStore() body(MoveRequest) -> MovedIntentRecords [
         404: "The cluster is a copy",
         409: "A node still uses that store, or the cluster is blocked",
         422,

@@ -38,7 +38,7 @@ pub trait Body: Sized {
 }
 
 /// The body of a successful response.
-pub trait Answer: Sized {
+pub trait ResponseBody: Sized {
     const CONTENT_TYPE: &'static str;
 
     fn into_text(self) -> serde_json::Result<String>;
@@ -72,7 +72,7 @@ impl<T: ToSchema + Serialize + DeserializeOwned> Body for T {
     }
 }
 
-impl<T: ToSchema + Serialize + DeserializeOwned> Answer for T {
+impl<T: ToSchema + Serialize + DeserializeOwned> ResponseBody for T {
     const CONTENT_TYPE: &'static str = JSON;
 
     fn into_text(self) -> serde_json::Result<String> {
@@ -133,7 +133,7 @@ impl Body for BindingsUpload {
 /// The fields of a `bindings.yaml`, as JSON or YAML.
 pub struct BindingsText(pub String);
 
-impl Answer for BindingsText {
+impl ResponseBody for BindingsText {
     const CONTENT_TYPE: &'static str = JSON;
 
     fn into_text(self) -> serde_json::Result<String> {
@@ -152,7 +152,7 @@ impl Answer for BindingsText {
 
 pub struct Csv(pub String);
 
-impl Answer for Csv {
+impl ResponseBody for Csv {
     const CONTENT_TYPE: &'static str = "text/csv; charset=utf-8";
 
     fn into_text(self) -> serde_json::Result<String> {
@@ -166,7 +166,7 @@ impl Answer for Csv {
 
 pub struct Markdown(pub String);
 
-impl Answer for Markdown {
+impl ResponseBody for Markdown {
     const CONTENT_TYPE: &'static str = "text/markdown; charset=utf-8";
 
     fn into_text(self) -> serde_json::Result<String> {
@@ -181,7 +181,7 @@ impl Answer for Markdown {
 /// An export. It can have any length, so the server and most clients stream it.
 pub struct JsonLines(pub String);
 
-impl Answer for JsonLines {
+impl ResponseBody for JsonLines {
     const CONTENT_TYPE: &'static str = "application/x-ndjson";
 
     fn into_text(self) -> serde_json::Result<String> {

@@ -59,7 +59,7 @@ macro_rules! routes {
                 $(operation.path_parameter::<$type>(stringify!($parameter));)*
                 $(operation.query::<$query>();)?
                 $(<$body as super::Body>::describe(&mut operation);)?
-                <$answer as super::Answer>::describe(&mut operation);
+                <$answer as super::ResponseBody>::describe(&mut operation);
                 $(operation.status($status, concat!($($meaning)?));)*
                 operation.add_to(document, &Self::METHOD);
             }
@@ -77,7 +77,9 @@ mod runs;
 mod work;
 
 pub use cluster::*;
-pub use content::{Answer, BindingsText, BindingsUpload, Body, BodyKind, Csv, JsonLines, Markdown, ProcessUpload};
+pub use content::{
+    BindingsText, BindingsUpload, Body, BodyKind, Csv, JsonLines, Markdown, ProcessUpload, ResponseBody,
+};
 pub use description::Description;
 pub use organization::*;
 pub use processes::*;
@@ -90,7 +92,7 @@ pub const BASE_PATH: &str = "/admin/v1";
 
 pub trait Route: Sized {
     /// The body of a successful response.
-    type Answer: Answer;
+    type Answer: ResponseBody;
     const METHOD: Method;
     /// The path after [`BASE_PATH`], with its parameters in braces.
     const PATH: &'static str;

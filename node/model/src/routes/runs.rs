@@ -4,10 +4,10 @@ use super::content::Csv;
 use crate::admin::{
     ActionsQuery, CallPage, CallQuery, CancelRuns, CancelledRuns, ConfirmRuns, ConfirmedRuns, DeletionStatus,
     EndClaimRequest, EndedClaim, EraseRunRequest, ErasedRun, EscalateRequest, EscalatedStep, EscalationGroups,
-    FoundRun, HoldRequest, LegalHold, PauseDeletionRequest, RemindRequest, Reminders, RemoveReaderRequest,
-    RestoredQuery, RestoredRuns, RetentionPreview, RetentionTimes, ReturnGroupRequest, ReturnedGroup, RunActions,
-    RunCalls, RunPage, RunQuery, SettleCallRequest, SettledCall, StopReason, StuckRuns, UnsettledCalls, UnsettledQuery,
-    WritePauseList, WritesChange, WritesChanged,
+    FoundRun, HoldRequest, LegalHold, PauseDeletionRequest, ReconcileCallRequest, ReconciledCall, RemindRequest,
+    Reminders, RemoveReaderRequest, RestoredQuery, RestoredRuns, RetentionPreview, RetentionTimes, ReturnGroupRequest,
+    ReturnedGroup, RunActions, RunCalls, RunPage, RunQuery, StopReason, StuckRuns, UnreconciledCalls,
+    UnreconciledQuery, WritePauseList, WritesChange, WritesChanged,
 };
 
 routes! {
@@ -108,7 +108,7 @@ routes! {
 
     /// Lists the tool calls that wait for a person, also in runs that have ended. An owner gets those of their processes.
     GET "/unsettled-calls" as unsettled_calls
-    ListUnsettledCalls() query(UnsettledQuery) -> UnsettledCalls [422]
+    ListUnreconciledCalls() query(UnreconciledQuery) -> UnreconciledCalls [422]
 
     /// Lists the tool calls of a run, and what a return or a rework does with each.
     GET "/runs/{run}/calls" as run_calls
@@ -120,7 +120,7 @@ routes! {
 
     /// Records whether a tool call happened, skips an action, or allows a second effect. A step that has waited only for this goes back to the agents.
     POST "/runs/{run}/settle-call" as settle_call
-    SettleCall(run: String) body(SettleCallRequest) -> SettledCall [
+    ReconcileCall(run: String) body(ReconcileCallRequest) -> ReconciledCall [
         404: "There is no such run, step or call",
         409: "The call is running or reconciled, or the answer contradicts its outcome",
         422,

@@ -2,7 +2,7 @@
 
 use crate::admin::{
     AccessQuery, AccessReview, ApproveSomeRequest, CorrectRequest, DeputyList, EndSessionsRequest, EndedSessions,
-    FoundRun, MadeByHandRequest, ReassignRequest, Reassignment, RemoveDeputyRequest, Rights, RightsQuery,
+    ExecutedByHandRequest, FoundRun, ReassignRequest, Reassignment, RemoveDeputyRequest, Rights, RightsQuery,
     SetDeputyRequest, SkipActionRequest, WorkPage, WorkQuery,
 };
 
@@ -27,7 +27,7 @@ routes! {
 
     /// Records that you have executed the action that has stopped a step yourself. It counts in its limits, and the agents execute the later actions.
     POST "/work/{item}/made-by-hand" as record_made_by_hand
-    RecordMadeByHand(item: String) body(MadeByHandRequest) -> FoundRun [
+    RecordExecutedByHand(item: String) body(ExecutedByHandRequest) -> FoundRun [
         404,
         409: "The item is closed or has no such action, or the run's data have changed",
         422,

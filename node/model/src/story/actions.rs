@@ -22,7 +22,7 @@ const CALL_BYTES_MAX: usize = 2000;
 pub(super) struct TryActions {
     proposed: usize,
     /// The numbers of the actions that are done.
-    made: Vec<u64>,
+    executed: Vec<u64>,
 }
 
 impl TryActions {
@@ -36,13 +36,13 @@ impl TryActions {
         }
     }
 
-    pub(super) fn add_made(&mut self, action: u64) {
-        self.made.push(action);
+    pub(super) fn add_executed(&mut self, action: u64) {
+        self.executed.push(action);
     }
 
     /// Whether a further action that is done gets a line.
     pub(super) fn has_room(&self) -> bool {
-        self.made.len() < NAMED_MAX
+        self.executed.len() < NAMED_MAX
     }
 
     /// Adds the actions without a line of their own.
@@ -51,7 +51,7 @@ impl TryActions {
             let rest = quantity((self.proposed - NAMED_MAX) as u64, "further action");
             entry.line_of(LineKind::Proposal(None), PROPOSED, rest);
         }
-        entry.line("Also executed", numbers(self.made.get(NAMED_MAX..).unwrap_or_default()));
+        entry.line("Also executed", numbers(self.executed.get(NAMED_MAX..).unwrap_or_default()));
     }
 }
 
@@ -85,7 +85,7 @@ impl RunActions {
     }
 
     /// `called` has the actions with a call that may have had an effect.
-    pub(super) fn not_made(&self, called: &BTreeSet<u64>) -> Vec<u64> {
+    pub(super) fn not_executed(&self, called: &BTreeSet<u64>) -> Vec<u64> {
         let fixed: BTreeSet<_> = self.fixed.values().flatten().copied().collect();
         fixed.difference(called).copied().collect()
     }

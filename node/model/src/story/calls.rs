@@ -7,9 +7,9 @@ use quorate_proto::views::CallEvent;
 
 /// The tool calls of one step, by number.
 #[derive(Default)]
-pub(super) struct StepCalls(BTreeMap<u64, Call>);
+pub(super) struct StepCalls(BTreeMap<u64, StoryCall>);
 
-struct Call {
+struct StoryCall {
     action: Option<u64>,
     tool: String,
     key: String,
@@ -24,7 +24,7 @@ impl StepCalls {
         if rule.writes == Some(false) {
             return;
         }
-        let call = Call {
+        let call = StoryCall {
             action: begun.action,
             tool: begun.tool.clone(),
             key: begun.key.clone(),
@@ -71,8 +71,8 @@ impl StepCalls {
 
     /// Whether the calls show that lost claims had no second effect. The last claim has made the calls `seen`, or has got their results.
     pub(super) fn rule_out_a_second_effect(&self, seen: &[u64]) -> bool {
-        let is_harmless = |(number, call): (&u64, &Call)| {
-            let is_same_effect = |other: &Call| call.is_repeatable && other.key == call.key;
+        let is_harmless = |(number, call): (&u64, &StoryCall)| {
+            let is_same_effect = |other: &StoryCall| call.is_repeatable && other.key == call.key;
             // Another action is another effect, and was meant to be.
             let mut later =
                 self.counted_after(*number).filter(|other| other.tool == call.tool && other.action == call.action);
@@ -82,7 +82,7 @@ impl StepCalls {
         !self.0.is_empty() && self.0.iter().all(is_harmless)
     }
 
-    fn counted_after(&self, number: u64) -> impl Iterator<Item = &Call> {
+    fn counted_after(&self, number: u64) -> impl Iterator<Item = &StoryCall> {
         self.0.range(number..).skip(1).map(|(_, call)| call).filter(|call| call.state.counts())
     }
 }

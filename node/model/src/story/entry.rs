@@ -79,13 +79,13 @@ pub enum Act {
     /// The outcome of a tool call has come after its try.
     CallEnded,
     CallFreed,
-    CallSettled,
+    CallReconciled,
     ActionSkipped,
     ActionCorrected,
     ActionsLeftOut,
-    MadeByHand,
+    ExecutedByHand,
     /// Another cluster may have made a call.
-    CallAnnounced,
+    IntentFound,
     /// The first of two people has allowed a call that the server had stopped.
     AllowedFirst,
     /// A person wants a second effect of a call that is done.
@@ -160,8 +160,8 @@ impl Act {
     /// Whether a person has decided about a step, a call or the run.
     pub fn is_decision(&self) -> bool {
         matches!(self, Self::Approved | Self::Rejected | Self::Failed | Self::Returned | Self::Cancelled)
-            || matches!(self, Self::ActionCorrected | Self::ActionsLeftOut | Self::ActionSkipped | Self::MadeByHand)
-            || matches!(self, Self::AllowedFirst | Self::CallSettled | Self::CallFreed | Self::SecondEffect)
+            || matches!(self, Self::ActionCorrected | Self::ActionsLeftOut | Self::ActionSkipped | Self::ExecutedByHand)
+            || matches!(self, Self::AllowedFirst | Self::CallReconciled | Self::CallFreed | Self::SecondEffect)
     }
 
     pub(super) fn completes_step(&self) -> bool {
@@ -202,12 +202,12 @@ impl Entry {
             Act::Confirmed => "confirmed after a restore",
             Act::CallEnded => "outcome of a call reported",
             Act::CallFreed => "call freed",
-            Act::CallSettled => "call reconciled",
+            Act::CallReconciled => "call reconciled",
             Act::ActionSkipped => "action skipped",
             Act::ActionCorrected => "action corrected",
             Act::ActionsLeftOut => "actions left out",
-            Act::CallAnnounced => "possible call of another cluster found",
-            Act::MadeByHand => "action executed by hand",
+            Act::IntentFound => "possible call of another cluster found",
+            Act::ExecutedByHand => "action executed by hand",
             Act::AllowedFirst => "call allowed, as the first of two people,",
             Act::SecondEffect => "second effect requested",
             Act::Asked => "question",

@@ -64,7 +64,7 @@ impl RecordItem {
 impl ListedCall {
     pub fn read(item: &Value) -> Result<Self, Mismatch> {
         let entry = AuditEntry::from_json(item)?;
-        let CallListFields { agent, outcome, result, settled_by, display } = CallListFields::from_json(item)?;
+        let CallListFields { agent, outcome, result, reconciled_by, display } = CallListFields::from_json(item)?;
         let number = |number: &Raw<u64>| number.get()?.try_into().ok();
         Ok(Self {
             at: entry.at,
@@ -83,8 +83,8 @@ impl ListedCall {
             approved_by: entry.approved_by.get().unwrap_or_default(),
             same_person: entry.same_person == Some(true),
             outcome,
-            settled_by,
-            announced_at: entry.announced_at.get(),
+            reconciled_by,
+            foreign_intent_at: entry.foreign_intent_at.get(),
             result,
             reason: entry.reason,
             objection: entry.objection.get(),
@@ -108,7 +108,7 @@ impl RunActions {
 
 impl RecordedCall {
     fn of(status: CallStatus) -> Result<Self, Mismatch> {
-        let CallStatus { begun, run, process, step, at, unsettled, freed, again_asked_by, reworked_by, .. } = status;
+        let CallStatus { begun, run, process, step, at, unreconciled, freed, again_asked_by, reworked_by, .. } = status;
         let refused = status.refused.unwrap_or_default().0.into_iter();
         let refused = refused.filter_map(|(answer, why)| Some((tools::CallAnswer::parse(&answer)?.into(), why)));
         Ok(Self {
@@ -121,10 +121,10 @@ impl RecordedCall {
             tool: begun.tool,
             key: begun.key,
             at,
-            announced_at: begun.announced_at.get(),
+            foreign_intent_at: begun.foreign_intent_at.get(),
             outcome: status.outcome.as_str().unwrap_or_default().to_owned(),
             result: status.result.unwrap_or_default(),
-            unsettled,
+            unreconciled,
             freed,
             answers: status.answers.into_iter().map(CallAnswer::from).collect(),
             refused: refused.collect(),

@@ -55,7 +55,7 @@ fn as_actions(call: &CallEvent) -> Actions {
 pub(crate) fn outcome_text(call: &CallEvent, has_success_rule: bool) -> String {
     let outcome = match call.outcome.get() {
         Some(CallOutcome::Done) if !has_success_rule => "answered",
-        Some(CallOutcome::NotMade) => "not executed",
+        Some(CallOutcome::NotExecuted) => "not executed",
         Some(_) | None => call.outcome.as_str().unwrap_or("unknown"),
     };
     let words = call.result.as_deref().unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ");
@@ -138,12 +138,12 @@ impl RecordedCall {
     }
 
     pub fn has_reached_tool(&self) -> bool {
-        KnownOutcome::parse(&self.outcome) != Some(KnownOutcome::NotMade)
+        KnownOutcome::parse(&self.outcome) != Some(KnownOutcome::NotExecuted)
     }
 
     /// Whether the same call is made again after a return or a rework.
-    pub fn is_made_again(&self) -> bool {
-        OnRepeat::parse(&self.on_repeat) == Some(OnRepeat::Made)
+    pub fn is_executed_again(&self) -> bool {
+        OnRepeat::parse(&self.on_repeat) == Some(OnRepeat::Executed)
     }
 
     /// What is known, in sentences.
@@ -154,13 +154,13 @@ impl RecordedCall {
             }
             _ if self.freed => "A person has said that it did not happen.",
             Some(KnownOutcome::Running) => "It is under way.",
-            Some(KnownOutcome::NotMade | KnownOutcome::Refused) => "It did not reach the tool.",
+            Some(KnownOutcome::NotExecuted | KnownOutcome::Refused) => "It did not reach the tool.",
             Some(KnownOutcome::Failed) => "It failed. It may still have had an effect.",
             Some(KnownOutcome::Done) => "It is done.",
             Some(KnownOutcome::Answered) => "The tool has answered.",
             Some(KnownOutcome::Happened) => "A person has said that it happened.",
-            Some(KnownOutcome::MadeByHand) => "A person has executed it by hand.",
-            _ if self.announced_at.is_some() => {
+            Some(KnownOutcome::ExecutedByHand) => "A person has executed it by hand.",
+            _ if self.foreign_intent_at.is_some() => {
                 "Another cluster, such as this one before a restore, may have executed it. Look for its arguments, too: a run that the \
                  restore has lost had another key."
             }
@@ -179,7 +179,7 @@ impl RecordedCall {
             Some(OnRepeat::Recorded) => "It is not executed again. The agent gets its recorded result.",
             Some(OnRepeat::Skipped) => "It is skipped, and is not retried.",
             Some(OnRepeat::Refused) => "It is refused until an owner says whether it happened.",
-            Some(OnRepeat::Made) | None => "It is executed again.",
+            Some(OnRepeat::Executed) | None => "It is executed again.",
         }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::is_valid_person;
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::catalog::{CatalogCommand, ImportDraft, Node, NodeCommand};
-use quorate_proto::shard::{Action, InstallVersion, ShardCommand, Write, WriteContext};
+use quorate_proto::shard::{InstallVersion, ShardCommand, Write, WriteAction, WriteContext};
 use quorate_proto::{
     Caller, CallerKind, Capacity, Command, Entry, FileId, RequestCommand, RequestIdStatus, RunId, codec,
 };
@@ -70,7 +70,7 @@ struct OldWrite {
     fingerprint: [u8; 32],
     lease: Span,
     run_data_bytes_max: u64,
-    action: Action,
+    action: WriteAction,
 }
 
 #[derive(Deserialize)]
@@ -158,7 +158,7 @@ impl From<OldWrite> for Write {
         // Format 1 accepts more, and the write may have been acknowledged: an identity id counts as an e-mail address, and
         // agents send events to runs of any process.
         let person = person.or_else(|| is_valid_person(&id).then(|| id.clone()));
-        let processes = processes.filter(|_| !matches!(action, Action::SendEvent { .. }));
+        let processes = processes.filter(|_| !matches!(action, WriteAction::SendEvent { .. }));
         let caller = Caller { person, groups, operator, processes, ..Caller::new(&org, kind, id) };
         let context = WriteContext { lease, run_data_bytes_max, check_time: Span(0), capacity: Capacity::Free };
         Self { caller, request, fingerprint, context, evaluation: None, action }

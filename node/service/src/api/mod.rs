@@ -71,11 +71,11 @@ pub use updates::{resources, subscriptions};
 pub use usage_limits::{AllUsageLimits, UsageLimits};
 
 use calls::arguments::Arguments;
-use calls::call::Call;
+use calls::call::ApiCall;
 use envelope::{Envelope, invalid, retry, storage_error};
 use updates::subscriptions::Subscriptions;
 
-use crate::announce::Announcer;
+use crate::intents::IntentWriter;
 use crate::organization::Organization;
 use crate::standing::ServiceState;
 
@@ -110,7 +110,7 @@ pub struct Api {
     /// The store of uploaded files. With `None`, the shards store the bytes.
     upload_store: Option<Arc<dyn UploadStore>>,
     /// Announces calls in the backup stores. `None` if the cluster has no backup.
-    announcer: Option<Announcer>,
+    intent_writer: Option<IntentWriter>,
     evaluations: calls::evaluate::RunningEvaluations,
     /// Set once the catalog says that the cluster is neither held nor a copy. That never changes while the node runs.
     is_in_service: AtomicBool,
@@ -152,7 +152,7 @@ impl Api {
             log_limits: webhooks::LogLimits::default(),
             evaluator: None,
             upload_store: None,
-            announcer: None,
+            intent_writer: None,
             is_in_service: AtomicBool::new(false),
             evaluations: calls::evaluate::RunningEvaluations::default(),
             proofs: Arc::new(Semaphore::new(1)),
@@ -194,8 +194,8 @@ impl Api {
 
     /// Sets where calls are announced.
     #[must_use]
-    pub fn with_announcer(self, announcer: Option<Announcer>) -> Self {
-        Self { announcer, ..self }
+    pub fn with_intent_writer(self, intent_writer: Option<IntentWriter>) -> Self {
+        Self { intent_writer, ..self }
     }
 
     /// Returns a reader of the metrics for permits in use.
@@ -238,7 +238,7 @@ impl Api {
             Ok(arguments) => {
                 let public_url = self.settings.public_url.clone();
                 let decided = (tool.id == ToolId::Decide).then(|| arguments.str("runId")?.parse().ok()).flatten();
-                let call = Call { caller: caller.clone(), tool: tool.id, arguments, public_url, shard: None };
+                let call = ApiCall { caller: caller.clone(), tool: tool.id, arguments, public_url, shard: None };
                 let answer =
                     self.unless_removed(self.route(call)).await.unwrap_or_else(|refusal| envelope::refused(&refusal));
                 if let Some(run) = decided.filter(|_| answer.code() == "forbidden") {
@@ -261,10 +261,10 @@ impl Api {
 
     /// Tells the stores that this cluster is about to have an outside effect: a call or a receipt.
     fn note_effect(&self) {
-        if let Some(announcer) = &self.announcer
+        if let Some(intent_writer) = &self.intent_writer
             && self.standing().is_ok_and(|standing| standing.uses_stores())
         {
-            announcer.stores.note_effect();
+            intent_writer.stores.note_effect();
         }
     }
 

@@ -57,7 +57,7 @@ impl Api {
         let tools = self.bindings(org, process).await?.rules.controls.tools;
         let is_concerned = match reason.waiting() {
             BlockedWork::Nothing => false,
-            BlockedWork::AnnouncedCalls => tools.steps.values().flatten().any(|(_, rule)| rule.effect.announce),
+            BlockedWork::CallsWithIntent => tools.steps.values().flatten().any(|(_, rule)| rule.effect.announce),
             BlockedWork::Effects | BlockedWork::Writes => true,
         };
         Ok(is_concerned.then_some(reason))

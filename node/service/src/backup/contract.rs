@@ -26,7 +26,7 @@ pub enum ContractViolation {
 }
 
 impl ContractViolation {
-    /// What it causes in the store of the backup. Announcements need no list and no deletion, so only the backup reports those.
+    /// What it causes in the store of the backup. Intent records need no list and no deletion, so only the backup reports those.
     pub fn reason(&self) -> Option<BlockReason> {
         match self {
             Self::Write(_) | Self::Read(_) => Some(BlockReason::StoreFails),
@@ -36,9 +36,9 @@ impl ContractViolation {
     }
 }
 
-/// A probe for the store of the backup. It lies beside the announcements, since a policy can deny only those.
+/// A probe for the store of the backup. It lies beside the intent records, since a policy can deny only those.
 pub fn probe_among_calls(tester: &str) -> Path {
-    probe_in(crate::announce::objects::FOLDER, tester)
+    probe_in(crate::intents::objects::FOLDER, tester)
 }
 
 pub(super) fn probe_in(folder: &str, tester: &str) -> Path {

@@ -10,8 +10,8 @@ use quorate_statemachine::catalog::divergence::Divergence;
 use quorate_statemachine::catalog::held::{self, RestoreRow, SourceRow};
 use quorate_statemachine::catalog::restore::{adopt_rules, missing_rules};
 use quorate_statemachine::catalog::{self, protections, restore_log};
-use quorate_statemachine::shard::restored::announcements;
 use quorate_statemachine::shard::restored::compare::Comparison;
+use quorate_statemachine::shard::restored::intent_records;
 use quorate_statemachine::store::{Fatal, MemoryStore, Overlay, Read, Store as _};
 use quorate_statemachine::undone::{UndoneItem, UndoneKind, UndoneList};
 use quorate_statemachine::{replay, shard};
@@ -67,8 +67,8 @@ pub(super) fn hold(
     changed.values_mut().try_for_each(|shard| replay::raise_shard(shard, restored_level))?;
     // First, so that a run that is cancelled again still has the calls that it made before.
     for (group, shard) in &mut changed {
-        if let Some(runs) = related.announced.get(group) {
-            announcements::record(shard, runs, row.at)?;
+        if let Some(runs) = related.foreign_intent.get(group) {
+            intent_records::record(shard, runs, row.at)?;
         }
     }
     for shard in shards(own).chain(other_shards.iter().copied()) {

@@ -1,7 +1,7 @@
 //! Reads what the other histories of a cluster know, for a restore or a recovery.
 //!
 //! For example, cluster A is restored as B, which pays a refund and revokes a key. Then A is restored again, as C. The backup of A knows
-//! neither, but B is a relative of C: its backup has both, and its announcement of the refund is in one of the family's stores.
+//! neither, but B is a relative of C: its backup has both, and its intent record of the refund is in one of the family's stores.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -10,14 +10,14 @@ use std::sync::Arc;
 use agentprocess::time::Timestamp;
 use futures_util::{StreamExt as _, stream};
 use quorate_env::engine::{Batch, Engine, Table, keys};
-use quorate_proto::limits::Announcement;
+use quorate_proto::limits::IntentRecord;
 use quorate_proto::stores::History;
 use quorate_proto::{GroupId, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::held::{RestoreRow, SourceRow, is_held, restore_row};
 use quorate_statemachine::catalog::restore::{adopt_rules, total_shards};
 use quorate_statemachine::catalog::stores;
-use quorate_statemachine::shard::restored::announcements::{self, CallObjects, ForeignObject, FoundObjects};
+use quorate_statemachine::shard::restored::intent_records::{self, CallObjects, ForeignObject, FoundObjects};
 use quorate_statemachine::store::{Fatal, Overlay};
 
 use super::hold::States;
@@ -39,8 +39,8 @@ pub(super) struct RelatedClusters {
     pub(super) later_backup: Option<FoundBackup>,
     /// Every write that was answered before this time is in that backup.
     pub(super) later_end: Option<Timestamp>,
-    /// The announcements of the actions that open runs can still make.
-    pub(super) announced: BTreeMap<GroupId, BTreeMap<RunId, FoundObjects>>,
+    /// The intent records of the actions that open runs can still make.
+    pub(super) foreign_intent: BTreeMap<GroupId, BTreeMap<RunId, FoundObjects>>,
     /// The backups of relatives that exist, and cannot be read completely.
     pub(super) gaps: Vec<String>,
     pub(super) problems: Vec<String>,
@@ -103,7 +103,7 @@ impl RelatedClusters {
         // A copy repeats the calls of production, at test systems.
         let is_copy = row.copy.is_some() || restore_row(&own[&GroupId::Catalog])?.is_some_and(|row| row.copy.is_some());
         if !is_copy {
-            related.find_announcements(&family, own).await?;
+            related.find_intent_records(&family, own).await?;
         }
         Ok(related)
     }
@@ -137,10 +137,10 @@ impl RelatedClusters {
         Ok(())
     }
 
-    async fn find_announcements(&mut self, family: &RelatedBackups, own: &States) -> Result<(), Fatal> {
+    async fn find_intent_records(&mut self, family: &RelatedBackups, own: &States) -> Result<(), Fatal> {
         let mut wanted = Vec::new();
         for (_, shard) in own.range(GroupId::Shard(0)..) {
-            wanted.extend(announcements::wanted(shard)?);
+            wanted.extend(intent_records::wanted(shard)?);
         }
         let mut left = wanted.len();
         let mut errors = Vec::new();
@@ -153,7 +153,7 @@ impl RelatedClusters {
             match found {
                 Ok(found) if found.is_empty() => {}
                 Ok(found) => {
-                    self.announced
+                    self.foreign_intent
                         .entry(GroupId::Shard(run.0.shard))
                         .or_default()
                         .entry(run)
@@ -184,9 +184,9 @@ fn unknown(cluster: &str, why: &str) -> String {
 async fn look_up(family: &RelatedBackups, objects: CallObjects) -> anyhow::Result<FoundObjects> {
     let mut found = FoundObjects::new();
     for wanted in std::iter::once(objects.own).chain(objects.values) {
-        if let Some(last) = family.announcement(&wanted).await? {
-            let announcement = Announcement { name: wanted.name.clone(), number: last.number };
-            found.insert(wanted.name, ForeignObject { announcement, at: last.at });
+        if let Some(last) = family.intent_record(&wanted).await? {
+            let intent_record = IntentRecord { name: wanted.name.clone(), number: last.number };
+            found.insert(wanted.name, ForeignObject { intent_record, at: last.at });
         } else if found.is_empty() {
             break;
         }

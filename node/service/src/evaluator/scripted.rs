@@ -4,7 +4,7 @@ use agentprocess::json::{Number, Value};
 use agentprocess::{Question, QuestionKind};
 use futures_util::future::{BoxFuture, ready};
 use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
-use quorate_proto::Answer;
+use quorate_proto::EvaluatorAnswer;
 use quorate_views::record::Record;
 
 use super::{Endpoint, EvaluatorError};
@@ -37,10 +37,10 @@ impl Endpoint for Scripted {
 }
 
 /// An answer with the wanted result, if the question has one.
-fn answer(question: &Question, wanted: ScriptedVerdict) -> Answer {
+fn answer(question: &Question, wanted: ScriptedVerdict) -> EvaluatorAnswer {
     let confidence = Number::from(u64::from(!matches!(wanted, ScriptedVerdict::Unsure)));
     match &question.kind {
-        QuestionKind::YesNo { fail, .. } => Answer::YesNo(match wanted {
+        QuestionKind::YesNo { fail, .. } => EvaluatorAnswer::YesNo(match wanted {
             ScriptedVerdict::Pass => Number::from(1),
             ScriptedVerdict::Fail => Number::from(0),
             // Unsure is from `fail` to `pass`. Without `fail`, the answer fails.
@@ -50,11 +50,11 @@ fn answer(question: &Question, wanted: ScriptedVerdict) -> Answer {
             let fails = |name: &&String| !pass.contains(name) && !unsure.contains(name);
             let failing = one_of.iter().map(|(name, _)| name).find(fails);
             let name = if matches!(wanted, ScriptedVerdict::Fail) { failing } else { None }.or(pass.first());
-            Answer::Choice { name: name.cloned().unwrap_or_default(), confidence }
+            EvaluatorAnswer::Choice { name: name.cloned().unwrap_or_default(), confidence }
         }
         QuestionKind::Rubric { levels, .. } => {
             let level = if matches!(wanted, ScriptedVerdict::Fail) { 0 } else { levels.len().saturating_sub(1) };
-            Answer::Rubric { level, confidence }
+            EvaluatorAnswer::Rubric { level, confidence }
         }
     }
 }

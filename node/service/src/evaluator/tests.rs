@@ -18,7 +18,7 @@ use quorate_adapters::evaluator::http::Http;
 use quorate_adapters::evaluator::openai::OpenAi;
 use quorate_adapters::http_client::client;
 use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
-use quorate_proto::{Answer, Caller, CallerKind};
+use quorate_proto::{Caller, CallerKind, EvaluatorAnswer};
 
 use super::{Endpoint, Evaluator, Limits, Scripted};
 use crate::api::Evaluate;
@@ -115,11 +115,11 @@ async fn ask(evaluator: &Evaluator) -> Option<Evaluated> {
 
 const GOOD: &str = r#"{"model":"m","tokens":7,"answers":[{"probability":0.93},{"choice":"states","confidence":0.9},{"level":1,"confidence":1}]}"#;
 
-fn expected() -> Vec<Answer> {
+fn expected() -> Vec<EvaluatorAnswer> {
     vec![
-        Answer::YesNo(number("0.93")),
-        Answer::Choice { name: "states".to_owned(), confidence: number("0.9") },
-        Answer::Rubric { level: 1, confidence: number("1") },
+        EvaluatorAnswer::YesNo(number("0.93")),
+        EvaluatorAnswer::Choice { name: "states".to_owned(), confidence: number("0.9") },
+        EvaluatorAnswer::Rubric { level: 1, confidence: number("1") },
     ]
 }
 
@@ -208,11 +208,11 @@ fn said(text: &str) -> Reply {
     Reply::Json(format!(r#"{{"model":"tiny-1","choices":[{{"message":{{"role":"assistant","content":{content}}}}}]}}"#))
 }
 
-async fn ask_openai(server: &Server, kind: usize) -> Option<Answer> {
+async fn ask_openai(server: &Server, kind: usize) -> Option<EvaluatorAnswer> {
     ask_question(server, questions().swap_remove(kind)).await
 }
 
-async fn ask_question(server: &Server, question: Question) -> Option<Answer> {
+async fn ask_question(server: &Server, question: Question) -> Option<EvaluatorAnswer> {
     let client = client(Duration::from_secs(10)).unwrap();
     let endpoint = OpenAi::new(client, &format!("{}/v1/", server.url), "tiny".to_owned(), None);
     let request = EvaluatorRequest { questions: vec![question], ..request("Done.") };
@@ -224,12 +224,16 @@ async fn ask_question(server: &Server, question: Question) -> Option<Answer> {
 #[tokio::test]
 async fn log_probabilities_become_confidences() {
     let answers = [
-        (0, vec![(" Yes", 0.5), ("yes", 0.1), ("no", 0.2), ("maybe", 0.2)], Answer::YesNo(number("0.6"))),
-        (0, vec![("No", 0.9), ("yes", 0.1)], Answer::YesNo(number("0.1"))),
-        (1, vec![("B", 0.6), ("A", 0.2)], Answer::Choice { name: "hedges".to_owned(), confidence: number("0.6") }),
-        (2, vec![("1", 0.8)], Answer::Rubric { level: 1, confidence: number("0.8") }),
-        (0, vec![("no", 0.8), ("**", 0.2)], Answer::YesNo(number("0"))),
-        (0, vec![("no", 1.0), ("yes", 1.0)], Answer::YesNo(number("0.5"))),
+        (0, vec![(" Yes", 0.5), ("yes", 0.1), ("no", 0.2), ("maybe", 0.2)], EvaluatorAnswer::YesNo(number("0.6"))),
+        (0, vec![("No", 0.9), ("yes", 0.1)], EvaluatorAnswer::YesNo(number("0.1"))),
+        (
+            1,
+            vec![("B", 0.6), ("A", 0.2)],
+            EvaluatorAnswer::Choice { name: "hedges".to_owned(), confidence: number("0.6") },
+        ),
+        (2, vec![("1", 0.8)], EvaluatorAnswer::Rubric { level: 1, confidence: number("0.8") }),
+        (0, vec![("no", 0.8), ("**", 0.2)], EvaluatorAnswer::YesNo(number("0"))),
+        (0, vec![("no", 1.0), ("yes", 1.0)], EvaluatorAnswer::YesNo(number("0.5"))),
     ];
     for (kind, alternatives, expected) in answers {
         let server = Server::start(vec![completion(&alternatives)]).await;
@@ -242,11 +246,15 @@ async fn log_probabilities_become_confidences() {
 #[tokio::test]
 async fn without_log_probabilities_the_model_answers_with_json() {
     let answers = [
-        (0, r#"{"answer": "no", "confidence": 0.9}"#, Some(Answer::YesNo(number("0.1")))),
+        (0, r#"{"answer": "no", "confidence": 0.9}"#, Some(EvaluatorAnswer::YesNo(number("0.1")))),
         (1, "```json\n{\"answer\": \"A\", \"confidence\": 1}\n```", {
-            Some(Answer::Choice { name: "states".to_owned(), confidence: number("1") })
+            Some(EvaluatorAnswer::Choice { name: "states".to_owned(), confidence: number("1") })
         }),
-        (2, r#"{"answer": "0", "confidence": 0.25}"#, Some(Answer::Rubric { level: 0, confidence: number("0.25") })),
+        (
+            2,
+            r#"{"answer": "0", "confidence": 0.25}"#,
+            Some(EvaluatorAnswer::Rubric { level: 0, confidence: number("0.25") }),
+        ),
         (2, r#"{"answer": "7", "confidence": 0.25}"#, None),
         (0, r#"{"answer": "no", "confidence": 7}"#, None),
         (0, "}{", None),
@@ -276,9 +284,10 @@ async fn the_script_answers_as_the_summary_says() {
         let evaluated = evaluator.evaluate(&caller("demo"), &request(summary)).await.unwrap();
         answers.push(evaluated.answers);
     }
-    let choice = |name: &str, confidence| Answer::Choice { name: name.to_owned(), confidence: number(confidence) };
-    let level = |level, confidence| Answer::Rubric { level, confidence: number(confidence) };
-    let yes_no = |probability| Answer::YesNo(number(probability));
+    let choice =
+        |name: &str, confidence| EvaluatorAnswer::Choice { name: name.to_owned(), confidence: number(confidence) };
+    let level = |level, confidence| EvaluatorAnswer::Rubric { level, confidence: number(confidence) };
+    let yes_no = |probability| EvaluatorAnswer::YesNo(number(probability));
     assert_eq!(answers[0], [yes_no("1"), choice("states", "1"), level(1, "1")]);
     assert_eq!(answers[1], [yes_no("0"), choice("hedges", "1"), level(0, "1")]);
     assert_eq!(answers[2], [yes_no("0"), choice("states", "0"), level(1, "0")]);
@@ -293,7 +302,7 @@ async fn a_real_server_answers_with_log_probabilities() {
     let evaluator = evaluator(openai, 20_000);
     let yes_no = EvaluatorRequest { questions: questions()[..1].to_vec(), ..request("Done.") };
     let evaluated = evaluator.evaluate(&caller("demo"), &yes_no).await.unwrap();
-    assert_eq!((evaluated.model.as_str(), evaluated.answers), ("tiny", vec![Answer::YesNo(number("0.7311"))]));
+    assert_eq!((evaluated.model.as_str(), evaluated.answers), ("tiny", vec![EvaluatorAnswer::YesNo(number("0.7311"))]));
     assert!(evaluated.tokens > 0);
     assert_eq!(ask(&evaluator).await, None, "yes is no answer to a choice or a rubric");
 }

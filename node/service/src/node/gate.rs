@@ -31,10 +31,10 @@ pub(super) fn gate(groups: Arc<RaftGroups>, is_cluster: bool) -> CheckGate {
             let mut warnings = Vec::new();
             for blocked in &blocked {
                 // A restart can be the repair, so a blocker never forbids it.
-                let must_end = blocked.blocker.reason.unsettles() && !stops;
+                let must_end = blocked.blocker.reason.unreconciles() && !stops;
                 if must_end { &mut waiting_for } else { &mut warnings }.push(blocked.text());
             }
-            if stops && blocked.iter().any(|blocked| blocked.blocker.reason.unsettles()) {
+            if stops && blocked.iter().any(|blocked| blocked.blocker.reason.unreconciles()) {
                 warnings.push(RESTART_WARNING.to_owned());
             }
             waiting_for.truncate(REASONS_MAX);
@@ -72,7 +72,7 @@ async fn check_cluster(
     let rule = move |survey: &ClusterSurvey| {
         let mut why = stopped.as_ref().map_or_default(|stopped| survey.why_unstoppable(stopped));
         if stopped.is_none() || nodes.is_some() {
-            why.extend(survey.why_unsettled(nodes));
+            why.extend(survey.why_unreconciled(nodes));
         }
         why
     };

@@ -37,10 +37,10 @@ use quorate_raft::raft::{self, ApiHandler, RaftGroups, Warnings};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::announce::Announcer;
 use crate::api::{Api, tools};
 use crate::backup::{NewClusterGuard, Stores, is_unused};
 use crate::evaluator::Evaluator;
+use crate::intents::IntentWriter;
 use crate::jobs::notices::{self, NoticeMetrics};
 use crate::jobs::outbox::OutboxMetrics;
 use crate::jobs::retention::{Retention, RetentionMetrics};
@@ -123,9 +123,9 @@ impl Node {
         let api = Api::new(Arc::clone(&groups) as _, options.settings.clone(), Arc::clone(clock));
         let api = api.with_upload_store(ports.upload_store.clone()).with_members(options.has_members);
         let api = api.with_organizations(options.organizations.clone());
-        let announcer = Announcer::with_stores(Arc::clone(&stores) as _, id.clone());
-        metrics.register(Box::new(announcer.clone()));
-        let api = api.with_announcer(Some(announcer));
+        let intent_writer = IntentWriter::with_stores(Arc::clone(&stores) as _, id.clone());
+        metrics.register(Box::new(intent_writer.clone()));
+        let api = api.with_intent_writer(Some(intent_writer));
         let profiles = profiles(options.evaluator.is_some());
         let api = start_api(api, &groups, options.evaluator, metrics);
         if let Some(cluster) = &cluster {

@@ -56,7 +56,9 @@ impl Collector for WorkMetrics {
         let (name, help) = ("ready_steps_oldest_age_seconds", "How long the oldest ready step has been ready");
         encode_by_process(&mut encoder, name, help, &series, |backlog| age_s(backlog.oldest, now))?;
         let help = "Tool calls that wait for a person in the shards that this node leads, by process";
-        encode_by_process(&mut encoder, "unsettled_calls", help, &series, |backlog| saturate(backlog.unsettled_calls))?;
+        encode_by_process(&mut encoder, "unsettled_calls", help, &series, |backlog| {
+            saturate(backlog.unreconciled_calls)
+        })?;
         let help = "Steps that need help in the shards that this node leads, by process and cause";
         let mut family = encoder.encode_descriptor("stuck_steps", help, None, MetricType::Gauge)?;
         for ((org, process), backlog) in &series {
@@ -101,7 +103,12 @@ fn name_of(cause: StuckCause) -> &'static str {
 fn with_bounded_labels(all: ByProcess, is_named: impl Fn(&str) -> bool) -> ByProcess {
     let mut all: Vec<_> = all.into_iter().collect();
     all.sort_by_key(|(_, backlog)| {
-        (backlog.oldest.is_none(), backlog.oldest, backlog.unsettled_calls == 0, backlog.stuck.iter().all(|n| *n == 0))
+        (
+            backlog.oldest.is_none(),
+            backlog.oldest,
+            backlog.unreconciled_calls == 0,
+            backlog.stuck.iter().all(|n| *n == 0),
+        )
     });
     let mut series = ByProcess::new();
     for ((org, process), backlog) in all {

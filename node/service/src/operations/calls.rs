@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use quorate_model::admin::{
-    ActionsQuery, ApproveSomeRequest, CallAnswer, CorrectRequest, FoundRun, MadeByHandRequest, RecordedCall,
-    RunActions, RunCalls, SettleCallRequest, SettleResult, SettledCall, SkipActionRequest, UnsettledCalls,
-    UnsettledQuery,
+    ActionsQuery, ApproveSomeRequest, CallAnswer, CorrectRequest, ExecutedByHandRequest, FoundRun,
+    ReconcileCallRequest, ReconcileResult, ReconciledCall, RecordedCall, RunActions, RunCalls, SkipActionRequest,
+    UnreconciledCalls, UnreconciledQuery,
 };
 use quorate_model::view::Actions;
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::{Action, Decide, Decision};
-use quorate_proto::tools::{self, Settled, Settlement};
+use quorate_proto::shard::{Decide, Decision, WriteAction};
+use quorate_proto::tools::{self, Reconciled, Reconciliation};
 use quorate_proto::{Caller, Code, Grant, Refusal, Reply, RunId, WorkItemId};
 use quorate_statemachine::shard::actions::correction;
 use quorate_statemachine::shard::refuse::run_not_found;
@@ -25,13 +25,13 @@ const NOTE_CHARS_MAX: usize = 1000;
 
 impl Operations {
     /// Lists the calls that wait for a person, also in runs that have ended.
-    pub async fn unsettled_calls(
+    pub async fn unreconciled_calls(
         &self,
         caller: &Inspector,
-        query: &UnsettledQuery,
-    ) -> Result<UnsettledCalls, OperationError> {
-        let (steps, next) = self.api.unsettled_calls(caller, query).await?;
-        Ok(UnsettledCalls { items: steps.into_iter().flat_map(|step| step.calls).collect(), next })
+        query: &UnreconciledQuery,
+    ) -> Result<UnreconciledCalls, OperationError> {
+        let (steps, next) = self.api.unreconciled_calls(caller, query).await?;
+        Ok(UnreconciledCalls { items: steps.into_iter().flat_map(|step| step.calls).collect(), next })
     }
 
     /// Lists the calls of a run, and what a return or a rework does with each.
@@ -57,34 +57,42 @@ impl Operations {
     }
 
     /// Records whether a call happened, skips an action, or allows a second effect. A step that has waited only for this goes on.
-    pub async fn settle_call(
+    pub async fn reconcile_call(
         &self,
         caller: &Owner,
         id: ChangeId,
         run: &str,
-        request: SettleCallRequest,
-    ) -> Result<SettledCall, OperationError> {
+        request: ReconcileCallRequest,
+    ) -> Result<ReconciledCall, OperationError> {
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
-        let settlement = Box::new(settlement(&request)?);
+        let reconciliation = Box::new(reconciliation(&request)?);
         let step = request.step.clone();
-        let settled =
-            SettledCall { run: run.to_string(), step, call: request.call, result: SettleResult::DryRun, found: None };
+        let reconciled = ReconciledCall {
+            run: run.to_string(),
+            step,
+            call: request.call,
+            result: ReconcileResult::DryRun,
+            found: None,
+        };
         if matches!(request.answer, CallAnswer::NotHappened | CallAnswer::Skip) {
             self.check_cannot_happen(caller, run, &request.step, request.call).await?;
         }
         if request.dry_run {
-            return Ok(SettledCall { found: Some(self.call_to_settle(caller, run, request).await?), ..settled });
+            return Ok(ReconciledCall {
+                found: Some(self.call_to_reconcile(caller, run, request).await?),
+                ..reconciled
+            });
         }
-        let action = Action::SettleCall { run, step: request.step, number: request.call, settlement };
-        let Reply::CallSettled(result) = self.api.repair_with_reply(caller, id, run, action).await? else {
+        let action = WriteAction::ReconcileCall { run, step: request.step, number: request.call, reconciliation };
+        let Reply::CallReconciled(result) = self.api.repair_with_reply(caller, id, run, action).await? else {
             return Err(retry("unexpected reply of the shard").into());
         };
         let result = match result {
-            Settled::Recorded => SettleResult::Recorded,
-            Settled::Resumed => SettleResult::Resumed,
-            Settled::NeedsSecondPerson => SettleResult::NeedsSecondPerson,
+            Reconciled::Recorded => ReconcileResult::Recorded,
+            Reconciled::Resumed => ReconcileResult::Resumed,
+            Reconciled::NeedsSecondPerson => ReconcileResult::NeedsSecondPerson,
         };
-        Ok(SettledCall { result, ..settled })
+        Ok(ReconciledCall { result, ..reconciled })
     }
 
     /// Checks that a call can no longer happen. Until the release, the old cluster may still run and make a call that it has announced.
@@ -94,18 +102,18 @@ impl Operations {
         }
         let found = self.api.run_calls(caller, run, Some((step.to_owned(), call))).await?;
         caller.check(&found.process)?;
-        if found.calls.iter().all(|call| call.announced_at.is_none()) {
+        if found.calls.iter().all(|call| call.foreign_intent_at.is_none()) {
             return Ok(());
         }
         let message = "The old cluster may still execute this call. Run `quorate cluster release` first, and then check the call again.";
         Err(Refusal::new(Code::Conflict, message).with_issues(vec!["cluster_held".to_owned()]))
     }
 
-    async fn call_to_settle(
+    async fn call_to_reconcile(
         &self,
         caller: &Owner,
         run: RunId,
-        request: SettleCallRequest,
+        request: ReconcileCallRequest,
     ) -> Result<RecordedCall, Refusal> {
         let mut found = self.api.run_calls(caller, run, Some((request.step, request.call))).await?;
         caller.check(&found.process)?;
@@ -132,14 +140,14 @@ impl Operations {
     }
 
     /// Records that the person has made the action that has stopped a step, and returns the step. The shard checks who may.
-    pub async fn record_made_by_hand(
+    pub async fn record_executed_by_hand(
         &self,
         caller: &Human,
         id: ChangeId,
         item: &str,
-        MadeByHandRequest { snapshot, reference }: MadeByHandRequest,
+        ExecutedByHandRequest { snapshot, reference }: ExecutedByHandRequest,
     ) -> Result<FoundRun, OperationError> {
-        let decision = Decision::MadeByHand { reference: required("reference", &reference)? };
+        let decision = Decision::ExecutedByHand { reference: required("reference", &reference)? };
         self.decide_item(caller, id, item, snapshot, decision).await
     }
 
@@ -196,7 +204,7 @@ impl Operations {
         // A client that knows these decisions also shows the actions.
         let mut decider = Caller::clone(caller);
         decider.grant(Grant::Actions);
-        self.api.repair_run(&decider, id, run, Action::Decide(Box::new(decide))).await?;
+        self.api.repair_run(&decider, id, run, WriteAction::Decide(Box::new(decide))).await?;
         Ok(self.api.find_run(caller, run).await?)
     }
 }
@@ -212,7 +220,7 @@ fn required(field: &str, text: &str) -> Result<String, Refusal> {
     Ok(text.to_owned())
 }
 
-fn settlement(request: &SettleCallRequest) -> Result<Settlement, Refusal> {
+fn reconciliation(request: &ReconcileCallRequest) -> Result<Reconciliation, Refusal> {
     let note = request.note.trim().to_owned();
     let invalid = |message: &str| Err(Refusal::new(Code::Invalid, message));
     let answer = match request.answer {
@@ -228,7 +236,7 @@ fn settlement(request: &SettleCallRequest) -> Result<Settlement, Refusal> {
         CallAnswer::Again => tools::CallAnswer::Again,
         CallAnswer::Skip => tools::CallAnswer::Skip,
     };
-    Ok(Settlement { answer, note })
+    Ok(Reconciliation { answer, note })
 }
 
 fn optional_note(note: Option<String>) -> Result<String, Refusal> {

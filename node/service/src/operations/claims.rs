@@ -3,7 +3,7 @@
 use quorate_model::admin::{EndClaimRequest, EndedClaim};
 use quorate_proto::RunId;
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_statemachine::shard::refuse::{claimed_by_another_holder, not_claimed, run_not_found};
 
 use super::runs::check_reason;
@@ -31,7 +31,7 @@ impl Operations {
             return Ok(EndedClaim { holder: Some(present), ..ended });
         }
         check_reason(&reason)?;
-        self.api.repair_run(caller, id, run, Action::EndClaim { run, step, holder, reason }).await?;
+        self.api.repair_run(caller, id, run, WriteAction::EndClaim { run, step, holder, reason }).await?;
         Ok(ended)
     }
 }

@@ -12,7 +12,7 @@ use quorate_model::admin::{
 };
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::question::Answer;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Code, Refusal, WorkItemId};
 use quorate_statemachine::shard::data::hex;
 use quorate_statemachine::shard::questions::table::Denial;
@@ -177,7 +177,7 @@ impl Operations {
             if is_unavailable.load(Ordering::Relaxed) {
                 return None;
             }
-            let action = Action::ReturnByOperator { item, note: note.clone() };
+            let action = WriteAction::ReturnByOperator { item, note: note.clone() };
             let outcome = self.api.repair_run(caller, id, item.run, action).await;
             is_unavailable.fetch_or(outcome.as_ref().is_err_and(|error| error.code == Code::Retry), Ordering::Relaxed);
             Some((item.run.to_string(), outcome))

@@ -3,7 +3,7 @@
 use agentprocess::time::Timestamp;
 use quorate_proto::catalog::{CatalogCommand, ChangeId, SuggestedBindings, SuggestedFiles};
 use quorate_proto::comment::{COMMENT_CHARS_MAX, Comment, Question};
-use quorate_proto::shard::{Action, Decide, Decision, Notification, ShardCommand};
+use quorate_proto::shard::{Decide, Decision, Notification, ShardCommand, WriteAction};
 use quorate_proto::views::NoticeDetails;
 use quorate_proto::{Assigned, Code, Command, GroupId, RunId, ShardedId};
 use quorate_statemachine::catalog::suggestions::{self, Suggestion};
@@ -51,7 +51,7 @@ impl Operations {
         if let Some(file) = &new.file {
             comment.file = Some(self.api.check_comment_file(caller, file).await?);
         }
-        Ok(self.api.repair_run(caller, id, run, Action::Comment { run, comment: Box::new(comment) }).await?)
+        Ok(self.api.repair_run(caller, id, run, WriteAction::Comment { run, comment: Box::new(comment) }).await?)
     }
 
     async fn asked_person(&self, caller: &Human, run: RunId, name: String) -> Result<Assigned, OperationError> {
@@ -79,7 +79,7 @@ impl Operations {
     ) -> Result<(), OperationError> {
         let run = item_id(&item)?.run;
         let decide = Decide { run, work_item: item, snapshot, decision: Decision::ApprovedAmong { count } };
-        Ok(self.api.repair_run(caller, id, run, Action::Decide(Box::new(decide))).await?)
+        Ok(self.api.repair_run(caller, id, run, WriteAction::Decide(Box::new(decide))).await?)
     }
 
     /// Hands a `PROCESS.md` with its bindings to the owners of its process, or else to the operators, and tells them.

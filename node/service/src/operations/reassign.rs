@@ -8,7 +8,7 @@ use quorate_model::admin::{
     AssignedTo, ErrorDetails, ItemRules, ReassignRequest, ReassignedItem, Reassignment, Subject, WORK_ITEMS_MAX,
 };
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Assigned, Caller, Code, Reassign, Refusal, WorkItemId, share_name};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::names::{alias, label};
@@ -250,7 +250,7 @@ impl BulkReassignment<'_> {
         }
         let change = Reassign { item, to: self.to.clone(), reason: self.reason.to_owned(), announced };
         let written =
-            self.operations.api.repair_run(self.caller, self.id, item.run, Action::Reassign(Box::new(change)));
+            self.operations.api.repair_run(self.caller, self.id, item.run, WriteAction::Reassign(Box::new(change)));
         self.in_time(written).await
     }
 

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use agentprocess::time::Timestamp;
 use quorate_model::admin::{
-    ChecklistScope, ErrorDetails, RestoreChecklist, RestoreTask, RestoreTaskKind as Kind, RestoredQuery, UnsettledQuery,
+    ChecklistScope, ErrorDetails, RestoreChecklist, RestoreTask, RestoreTaskKind as Kind, RestoredQuery,
+    UnreconciledQuery,
 };
 use quorate_proto::question::QuestionKind;
 use quorate_proto::{Code, Refusal};
@@ -114,12 +115,12 @@ impl Operations {
 
     /// The calls of other clusters, and those that were running at the restored time.
     async fn add_calls(&self, tasks: &mut Tasks, caller: &Inspector, restore: &Restore) -> Result<(), OperationError> {
-        let mut query = UnsettledQuery::default();
+        let mut query = UnreconciledQuery::default();
         for _ in 0..PAGES_MAX {
-            let (steps, next) = self.api.unsettled_calls(caller, &query).await?;
+            let (steps, next) = self.api.unreconciled_calls(caller, &query).await?;
             for call in steps.iter().flat_map(|step| &step.calls).filter(|call| !call.has_failed()) {
-                if call.announced_at.is_some() || Timestamp::parse(&call.at) <= Some(restore.at) {
-                    tasks.add(RestoreTask::new(Kind::SettleCalls, Some(&call.process)));
+                if call.foreign_intent_at.is_some() || Timestamp::parse(&call.at) <= Some(restore.at) {
+                    tasks.add(RestoreTask::new(Kind::ReconcileCalls, Some(&call.process)));
                 }
             }
             query.cursor = next;
@@ -150,11 +151,11 @@ impl Operations {
         Err(too_many())
     }
 
-    /// An announcement stops a call with a value that another cluster has used.
+    /// An intent record stops a call with a value that another cluster has used.
     async fn add_stopped_calls(&self, tasks: &mut Tasks, caller: &Inspector) -> Result<(), OperationError> {
         let found = self.escalation_groups(caller).await?;
         for group in &found.groups {
-            if group.question.iter().any(|kind| kind == QuestionKind::Announcement.as_str()) {
+            if group.question.iter().any(|kind| kind == QuestionKind::IntentRecord.as_str()) {
                 let task = RestoreTask::new(Kind::CheckSteps, Some(&group.process));
                 tasks.add(RestoreTask { count: group.count as u64, ..task });
             }
@@ -235,9 +236,9 @@ impl Tasks {
 
     fn first_for(&self, task: &RestoreTask) -> Option<Kind> {
         let earlier: &[Kind] = match task.kind {
-            Kind::SettleCalls | Kind::CheckSteps => &[Kind::Release],
+            Kind::ReconcileCalls | Kind::CheckSteps => &[Kind::Release],
             Kind::ConfirmLimits if self.has_unread_calls => &[Kind::Unknown],
-            Kind::ConfirmLimits => &[Kind::SettleCalls, Kind::Release],
+            Kind::ConfirmLimits => &[Kind::ReconcileCalls, Kind::Release],
             Kind::ConfirmRuns => &[Kind::ConfirmLimits, Kind::Release],
             Kind::SkipRepeats | Kind::Release | Kind::ApplyProcess | Kind::OtherOrganizations | Kind::Unknown => &[],
         };

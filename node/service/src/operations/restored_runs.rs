@@ -5,7 +5,7 @@ use quorate_model::admin::{
     ConfirmRuns, ConfirmedRun, ConfirmedRuns, ErrorDetails, RESTORED_RUNS_MAX, RestoredQuery, RestoredRuns,
 };
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Code, Refusal, RunId};
 use quorate_statemachine::shard::refuse::run_not_found;
 use quorate_statemachine::shard::restored::check_confirmable;
@@ -50,7 +50,7 @@ impl Operations {
     async fn confirm_run(&self, caller: &Owner, id: ChangeId, run: &str, note: Option<&str>) -> Result<(), Refusal> {
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
         if let Some(note) = note {
-            return self.api.repair_run(caller, id, run, Action::Confirm { run, note: note.to_owned() }).await;
+            return self.api.repair_run(caller, id, run, WriteAction::Confirm { run, note: note.to_owned() }).await;
         }
         let found = self.api.restored_run(caller, run).await?;
         if let Some(reason) = found.as_ref().and_then(|found| found.refused.as_ref()) {

@@ -7,7 +7,7 @@ use quorate_model::admin::{
 };
 use quorate_proto::bindings::Principal;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Code, RunAccess, RunId};
 use quorate_statemachine::catalog::{bindings, names, read};
 use quorate_statemachine::rights::{self, Allowed};
@@ -102,7 +102,7 @@ impl Operations {
         let reader = Principal::parse(reader.trim()).filter(|reader| !matches!(reader, Principal::Through(..)));
         let reader = Box::new(reader.ok_or_else(issue)?);
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
-        self.api.repair_run(caller, id, run, Action::RemoveReader { run, reader, reason }).await?;
+        self.api.repair_run(caller, id, run, WriteAction::RemoveReader { run, reader, reason }).await?;
         Ok(self.api.find_run(caller, run).await?)
     }
 

@@ -3,7 +3,7 @@
 use quorate_model::admin::{FoundRun, StopReason};
 use quorate_proto::RunId;
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use super::runs::check_reason;
@@ -20,7 +20,7 @@ impl Operations {
     ) -> Result<FoundRun, OperationError> {
         check_reason(&reason)?;
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
-        self.api.repair_run(caller, id, run, Action::RequestStop { run, reason }).await?;
+        self.api.repair_run(caller, id, run, WriteAction::RequestStop { run, reason }).await?;
         Ok(self.api.find_run(caller, run).await?)
     }
 
@@ -33,7 +33,7 @@ impl Operations {
     ) -> Result<FoundRun, OperationError> {
         check_reason(&reason)?;
         let run: RunId = run.parse().map_err(|_| run_not_found())?;
-        self.api.repair_run(caller, id, run, Action::DeclineStop { run, reason }).await?;
+        self.api.repair_run(caller, id, run, WriteAction::DeclineStop { run, reason }).await?;
         Ok(self.api.find_run(caller, run).await?)
     }
 }

@@ -1,6 +1,6 @@
 //! The decisions of operators about the stores in the cluster's history.
 
-use quorate_model::admin::{MoveRequest, MovedAnnouncements, ReclaimRequest, Reclaimed, StoreWaiver, WaiveRequest};
+use quorate_model::admin::{MoveRequest, MovedIntentRecords, ReclaimRequest, Reclaimed, StoreWaiver, WaiveRequest};
 use quorate_proto::Code;
 use quorate_proto::catalog::{CatalogCommand, ChangeId};
 use quorate_proto::codec::Named;
@@ -42,18 +42,18 @@ impl Operations {
         Ok(StoreWaiver { url, risk: WAIVER_RISK.to_owned(), temporary: is_own, dry_run })
     }
 
-    /// Copies some announcements of an earlier store to `backup.url`. After the last ones, the cluster no longer needs that store.
+    /// Copies some intent records of an earlier store to `backup.url`. After the last ones, the cluster no longer needs that store.
     pub async fn move_store(
         &self,
         caller: &ServerOperator,
         id: ChangeId,
         MoveRequest { from, after }: MoveRequest,
-    ) -> Result<MovedAnnouncements, OperationError> {
+    ) -> Result<MovedIntentRecords, OperationError> {
         let url = store_key(&from);
         if stores::history(&self.catalog().await?)?.stores.get(&url) == Some(&KnownStore::Moved) {
-            return Ok(MovedAnnouncements { copied: 0, next: None });
+            return Ok(MovedIntentRecords { copied: 0, next: None });
         }
-        let part = self.own_stores()?.copy_announcements(&url, after.as_deref().unwrap_or_default()).await?;
+        let part = self.own_stores()?.copy_intent_records(&url, after.as_deref().unwrap_or_default()).await?;
         if part.next.is_none() {
             self.change_stores(caller, id, StoreChange::Move { url }).await?;
         }

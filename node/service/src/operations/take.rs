@@ -2,7 +2,7 @@
 
 use quorate_model::admin::FoundRun;
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Code, Refusal, WorkItemId};
 
 use super::{Human, OperationError, Operations};
@@ -17,7 +17,7 @@ impl Operations {
         is_taken: bool,
     ) -> Result<FoundRun, OperationError> {
         let item = item_id(item)?;
-        let action = if is_taken { Action::TakeItem { item } } else { Action::ReleaseItem { item } };
+        let action = if is_taken { WriteAction::TakeItem { item } } else { WriteAction::ReleaseItem { item } };
         self.api.repair_run(caller, id, item.run, action).await?;
         Ok(self.api.find_run(caller, item.run).await?)
     }

@@ -6,7 +6,7 @@ use quorate_model::view::allowed::Allowed;
 use quorate_model::view::instruction::in_utc;
 use quorate_proto::Reply;
 use quorate_proto::controls::Controls;
-use quorate_proto::shard::{Action, Token};
+use quorate_proto::shard::{Token, WriteAction};
 use quorate_proto::tools::{CallEntry, ToolCall, ToolRules, Try};
 use quorate_views::texts::DO_NOT_CALL;
 
@@ -16,7 +16,7 @@ use super::{MoveError, invalid, turns};
 /// The gates and the rules for actions. The other rules are about real people, agents and tools.
 pub(super) fn rehearsed_rules(all: &Controls) -> Controls {
     let mut tools = ToolRules { steps: all.tools.steps.clone(), ..ToolRules::default() };
-    tools.steps.retain(|step, _| all.tools.makes_actions(step));
+    tools.steps.retain(|step, _| all.tools.executes_actions(step));
     Controls { gates: all.gates.clone(), tools, ..Controls::default() }
 }
 
@@ -28,9 +28,9 @@ pub(super) fn describe(turn: &mut Turn, rules: &ToolRules, state: &State) {
         turn.proposes = proposed.map(|bound| bound.tool.to_owned()).collect();
     }
     let of_item = turns::item_of(state, &step).and_then(|item| state.shown.get(&item.id));
-    let allowed = if rules.makes_actions(&step) {
+    let allowed = if rules.executes_actions(&step) {
         let mut own = state.actions.clone();
-        own.actions.retain(|action| action.made_in == step);
+        own.actions.retain(|action| action.executed_in == step);
         Some(Allowed::of_run(&own, &in_utc))
     } else {
         of_item.map(|actions| Allowed::of(actions, &in_utc))
@@ -40,7 +40,8 @@ pub(super) fn describe(turn: &mut Turn, rules: &ToolRules, state: &State) {
 
 /// Replaces the proposals of the claim, which it still has after a failed check.
 pub(super) fn propose(shard: &mut Shard, token: &Token, turn: &Turn, calls: &[ProposedCall]) -> Result<(), MoveError> {
-    let mut record = |entry| shard.write(agent(), Action::RecordCalls { token: token.clone(), entry: Box::new(entry) });
+    let mut record =
+        |entry| shard.write(agent(), WriteAction::RecordCalls { token: token.clone(), entry: Box::new(entry) });
     record(CallEntry::Withdraw { action: None })?;
     for (index, ProposedCall { tool, arguments }) in calls.iter().enumerate() {
         let issue = |text: &str| invalid(format!("actions[{index}]: {text}"));

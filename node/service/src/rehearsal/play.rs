@@ -7,7 +7,9 @@ use quorate_model::sentence::{quantity, title};
 use quorate_model::view::{Change, Record, RunView, WorkItem};
 use quorate_proto::controls::Controls;
 use quorate_proto::released_texts::CHECK_ISSUE;
-use quorate_proto::shard::{Action, Decide, Decision, Evidence, FileCheck, ShardCommand, Submission, Token, Write};
+use quorate_proto::shard::{
+    Decide, Decision, Evidence, FileCheck, ShardCommand, Submission, Token, Write, WriteAction,
+};
 use quorate_proto::{Caller, Code, Reply};
 use quorate_statemachine::shard::timer::timers;
 use quorate_statemachine::store::Fatal;
@@ -87,7 +89,7 @@ impl<'a> Player<'a> {
             MoveKind::Skip => return self.skip(&turn),
             MoveKind::Submit => return self.submit(&turn, item.as_ref(), next),
             MoveKind::Escalate => {
-                let action = Action::Escalate { token: self.claim(step)?, note: note()?, may_have_members: true };
+                let action = WriteAction::Escalate { token: self.claim(step)?, note: note()?, may_have_members: true };
                 self.shard.write(agent(), action)?;
                 return Ok(sentence(&turn, "escalated", given.as_deref()));
             }
@@ -108,14 +110,15 @@ impl<'a> Player<'a> {
         self.shard.now = at.ok_or_else(|| invalid("at: expected a time since 1970, such as 2027-03-18T09:00:00Z"))?;
         self.shard.install(self.document, self.rules)?;
         let (process, inputs) = (self.document.process.name.clone(), next.inputs.clone().unwrap_or_default().0);
-        let action = Action::StartRun { run: RUN, process, version: 1, inputs, test: true };
+        let action = WriteAction::StartRun { run: RUN, process, version: 1, inputs, test: true };
         self.shard.write(person("requester@example.com"), action)?;
         Ok(format!("{} started the run.", turns::REQUESTER))
     }
 
     fn send_event(&mut self, next: &Move) -> Result<String, MoveError> {
         let name = next.name.clone().ok_or_else(|| invalid("name: missing; name the event"))?;
-        let action = Action::SendEvent { run: RUN, name: name.clone(), data: next.data.clone().map(|data| data.0) };
+        let action =
+            WriteAction::SendEvent { run: RUN, name: name.clone(), data: next.data.clone().map(|data| data.0) };
         Ok(if let Reply::EventSent { consumed_by: Some(step) } = self.shard.write(agent(), action)? {
             format!("The event {name} arrived at {}.", title(&step))
         } else {
@@ -147,7 +150,7 @@ impl<'a> Player<'a> {
         if let Some((claim, step)) = held.zip(index.and_then(|index| u32::try_from(index).ok())) {
             return Ok(Token { run: RUN, step, number: claim.number, holder: claim.holder });
         }
-        let reply = self.shard.write(agent(), Action::Claim { run: RUN, step: step.to_owned(), key: 1 })?;
+        let reply = self.shard.write(agent(), WriteAction::Claim { run: RUN, step: step.to_owned(), key: 1 })?;
         let Reply::Claimed { claim, .. } = reply else { return Err(Fatal("a claim has no token".to_owned()).into()) };
         Ok(Token { run: RUN, step: claim.step, number: claim.number, holder: claim.holder })
     }
@@ -175,12 +178,12 @@ impl<'a> Player<'a> {
             if !turn.proposes.is_empty() {
                 actions::propose(&mut self.shard, &token, turn, &next.actions)?;
             }
-            (agent(), Action::Submit { token, submission })
+            (agent(), WriteAction::Submit { token, submission })
         };
         let write = self.shard.new_write(caller, action);
         let reply = self.shard.propose(write.clone())?;
         let about_actions = match next.actions.len() {
-            0 if self.rules.tools.makes_actions(step) => " A rehearsal executes no action.".to_owned(),
+            0 if self.rules.tools.executes_actions(step) => " A rehearsal executes no action.".to_owned(),
             0 => String::new(),
             count => format!(" It proposed {}.", quantity(count as u64, "action")),
         };
@@ -264,9 +267,9 @@ fn choose(mut turns: Vec<Turn>, next: &Move) -> Result<Turn, MoveError> {
     }
 }
 
-fn decide(item: &WorkItem, decision: Decision) -> (Caller, Action) {
+fn decide(item: &WorkItem, decision: Decision) -> (Caller, WriteAction) {
     let decide = Decide { run: RUN, work_item: item.id.clone(), snapshot: item.snapshot.clone(), decision };
-    (person(item.assignee().unwrap_or_default()), Action::Decide(Box::new(decide)))
+    (person(item.assignee().unwrap_or_default()), WriteAction::Decide(Box::new(decide)))
 }
 
 /// Builds a submission without output, so that the work which the check escalated is taken. It needs the evidence (CHK-CANDIDATE).

@@ -8,7 +8,7 @@ use quorate_model::view::{self, Actions, Change, RunView};
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::bindings::{InstallRules, RunRules};
 use quorate_proto::controls::Controls;
-use quorate_proto::shard::{Action, InstallVersion, ShardCommand, Write};
+use quorate_proto::shard::{InstallVersion, ShardCommand, Write, WriteAction};
 use quorate_proto::{
     Attempt, Caller, CallerKind, Command, Entry, FeatureLevels, Grant, Reply, RequestIdStatus, RunId, ShardedId,
     WorkItemId, codec,
@@ -80,7 +80,7 @@ impl Shard {
     }
 
     /// A write with a new request id and the default settings.
-    pub(super) fn new_write(&mut self, caller: Caller, action: Action) -> Write {
+    pub(super) fn new_write(&mut self, caller: Caller, action: WriteAction) -> Write {
         self.writes += 1;
         let mut fingerprint = [0; 32];
         fingerprint[..8].copy_from_slice(&self.writes.to_be_bytes());
@@ -92,7 +92,7 @@ impl Shard {
         self.apply(ShardCommand::Write { id_status: AT_HOME, write: Box::new(write) })
     }
 
-    pub(super) fn write(&mut self, caller: Caller, action: Action) -> Result<Reply, MoveError> {
+    pub(super) fn write(&mut self, caller: Caller, action: WriteAction) -> Result<Reply, MoveError> {
         let write = self.new_write(caller, action);
         self.propose(write)
     }

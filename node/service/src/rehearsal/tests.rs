@@ -245,8 +245,8 @@ fn an_approval_shows_the_proposed_actions_and_none_is_made() {
         prepare(&[7000], "finance_ok"),
         json!({ "do": "approve" }),
     ]);
-    let making = shown(&payout(&moves));
-    assert!(making.contains("€70.00") && !making.contains("€60.00"), "{making}");
+    let executing = shown(&payout(&moves));
+    assert!(executing.contains("€70.00") && !executing.contains("€60.00"), "{executing}");
     moves.push(json!({ "do": "submit", "summary": "s" }));
     let ended = payout(&moves);
     assert_eq!(ended.history[5].text, "An agent submitted Pay. A rehearsal executes no action. The run ended as paid.");

@@ -1,6 +1,6 @@
 //! Runs a node's checks of each store: it tests the store with a probe object, and reads who owns it.
 //!
-//! The name of the probe is no file id and no announcement. So nothing takes one that is left behind for data.
+//! The name of the probe is no file id and no intent record. So nothing takes one that is left behind for data.
 
 use std::path::PathBuf;
 

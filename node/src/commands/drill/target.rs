@@ -8,7 +8,7 @@ use quorate_cli::client::connection::{Endpoints, base_url, read_authorities};
 use quorate_cli::client::{Client, TIMEOUT};
 use quorate_cli::output::terminal::line;
 use quorate_model::admin::ErrorBody;
-use quorate_model::routes::{Answer as _, Request, Route};
+use quorate_model::routes::{Request, ResponseBody as _, Route};
 use quorate_views::envelope::EnvelopeView;
 use reqwest::{Client as Http, RequestBuilder, StatusCode, Url};
 use serde::Deserialize as _;

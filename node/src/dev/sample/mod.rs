@@ -19,10 +19,10 @@ use quorate_cli::process::bindings::read_offline;
 use quorate_env::clock::system_time;
 use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
 use quorate_http::auth::dev::OPERATOR_GROUP;
-use quorate_model::admin::{CallAnswer, SettleCallRequest};
+use quorate_model::admin::{CallAnswer, ReconcileCallRequest};
 use quorate_model::view;
 use quorate_proto::catalog::{ChangeId, SetBindings};
-use quorate_proto::{Answer, Caller, CallerKind, Code, Grant};
+use quorate_proto::{Caller, CallerKind, Code, EvaluatorAnswer, Grant};
 use quorate_raft::groups::{Groups as _, Unavailable};
 use quorate_service::api::counting;
 use quorate_service::evaluator::{Endpoint, Evaluator, EvaluatorError, Limits};
@@ -209,14 +209,14 @@ impl RunState {
         let operator = Operator::new(&Arc::new(who.clone())).map_err(|refusal| anyhow!(refusal.message))?;
         let run = self.id.as_deref().context("the run has no id")?;
         let id = ChangeId { request: uuid::Uuid::new_v4().into_bytes(), body: [0; 16] };
-        let request = SettleCallRequest {
+        let request = ReconcileCallRequest {
             step: "pay".to_owned(),
             call: self.call.context("the run has made no call")?,
             answer: CallAnswer::NotHappened,
             note: note.to_owned(),
             dry_run: false,
         };
-        let settle = async || server.node.operations.settle_call(&operator, id, run, request.clone()).await;
+        let settle = async || server.node.operations.reconcile_call(&operator, id, run, request.clone()).await;
         retry(async || settle().await.map_err(|error| Unavailable(format!("{error:?}")))).await.map(drop)
     }
 
@@ -244,7 +244,8 @@ struct ReceiptCheck;
 impl Endpoint for ReceiptCheck {
     fn ask<'a>(&'a self, request: &'a EvaluatorRequest) -> BoxFuture<'a, Result<Evaluated, EvaluatorError>> {
         let fails = request.submission().is_some_and(|work| work.to_string().contains(NO_RECEIPT));
-        let answers = Number::parse(if fails { "0.08" } else { "0.97" }).into_iter().map(Answer::YesNo).collect();
+        let answers =
+            Number::parse(if fails { "0.08" } else { "0.97" }).into_iter().map(EvaluatorAnswer::YesNo).collect();
         Box::pin(ready(Ok(Evaluated { model: "scripted".to_owned(), answers, tokens: 0 })))
     }
 }

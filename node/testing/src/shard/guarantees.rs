@@ -15,7 +15,7 @@ use quorate_statemachine::shard::lists::call_terms;
 use quorate_statemachine::shard::people::refused_calls;
 use quorate_statemachine::shard::rows::{Definition, FileRow, InstalledVersion};
 use quorate_statemachine::shard::search_index::input_rows;
-use quorate_statemachine::shard::tools::unsettled;
+use quorate_statemachine::shard::tools::unreconciled;
 use quorate_statemachine::shard::topics::{Topic, topics_in};
 use quorate_statemachine::shard::{data, usage};
 use quorate_statemachine::store::{Fatal, MemoryStore};
@@ -73,7 +73,7 @@ pub fn read_state(store: &MemoryStore) -> State {
             | Key::Inbox { .. }
             | Key::RunList { .. }
             | Key::Ended { .. }
-            | Key::UnsettledCall { .. }
+            | Key::UnreconciledCall { .. }
             | Key::LegalHold { .. }
             | Key::Timer { .. } => {
                 index_rows.insert(key.to_vec());
@@ -192,7 +192,7 @@ pub fn check_rows(store: &MemoryStore, state: &State) {
             head,
             "the head matches its journal"
         );
-        expected.extend(unsettled::index_rows(store, head).unwrap());
+        expected.extend(unreconciled::index_rows(store, head).unwrap());
         if let Some(revision) = refused_calls::flagged_in(store, head).unwrap() {
             let row = &rows[usize::try_from(revision).unwrap() - 1];
             assert!(row.events.iter().any(|event| refused_calls::step_of(event).is_some()), "a flag without a refusal");

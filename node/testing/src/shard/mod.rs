@@ -15,11 +15,11 @@ use agentprocess::Process;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::shard::{
-    Action, Decide, Decision, InstallVersion, ShardCommand, Submission, Token, Write, WriteContext,
+    Decide, Decision, InstallVersion, ShardCommand, Submission, Token, Write, WriteAction, WriteContext,
 };
 use quorate_proto::{
-    Answer, Attempt, Caller, CallerKind, Capacity, Claim, Code, Command, Entry, Evaluation, Outcome, Refusal, Reply,
-    RequestIdStatus, RunId, RunRevision, ShardedId, Thresholds,
+    Attempt, Caller, CallerKind, Capacity, Claim, Code, Command, Entry, Evaluation, EvaluatorAnswer, Outcome, Refusal,
+    Reply, RequestIdStatus, RunId, RunRevision, ShardedId, Thresholds,
 };
 use quorate_statemachine::Machine;
 use quorate_statemachine::shard::read;
@@ -98,17 +98,17 @@ impl World {
     }
 
     /// A write with a new request id.
-    pub fn write(&mut self, caller: &Caller, action: Action) -> Outcome {
+    pub fn write(&mut self, caller: &Caller, action: WriteAction) -> Outcome {
         let request = format!("request {}", self.next_number());
         self.write_as(caller, &request, action)
     }
 
-    pub fn write_as(&mut self, caller: &Caller, request: &str, action: Action) -> Outcome {
+    pub fn write_as(&mut self, caller: &Caller, request: &str, action: WriteAction) -> Outcome {
         let write = self.write_command(caller, request, action);
         self.apply(write)
     }
 
-    pub fn write_command(&self, caller: &Caller, request: &str, action: Action) -> ShardCommand {
+    pub fn write_command(&self, caller: &Caller, request: &str, action: WriteAction) -> ShardCommand {
         let fingerprint = fingerprint(caller, &action);
         let (caller, request) = (caller.clone(), request.to_owned());
         let write = Write { caller, request, fingerprint, context: self.context, evaluation: None, action };
@@ -118,7 +118,7 @@ impl World {
     pub fn start(&mut self, caller: &Caller, process: &str, inputs: &str) -> Result<RunId, Refusal> {
         let run = self.new_run();
         let inputs = process::object(inputs);
-        let action = Action::StartRun { run, process: process.to_owned(), version: 1, inputs, test: false };
+        let action = WriteAction::StartRun { run, process: process.to_owned(), version: 1, inputs, test: false };
         self.write(caller, action).map(|_| run)
     }
 
@@ -129,13 +129,13 @@ impl World {
     }
 
     pub fn claim(&mut self, caller: &Caller, run: RunId, step: &str) -> Result<Claim, Refusal> {
-        let reply = self.write(caller, Action::Claim { run, step: step.to_owned(), key: 1 })?;
+        let reply = self.write(caller, WriteAction::Claim { run, step: step.to_owned(), key: 1 })?;
         let Reply::Claimed { claim, .. } = reply else { panic!("{reply:?}") };
         Ok(claim)
     }
 
     pub fn submit(&mut self, caller: &Caller, claim: &Claim, submission: Submission) -> Outcome {
-        self.write(caller, Action::Submit { token: token(claim), submission })
+        self.write(caller, WriteAction::Submit { token: token(claim), submission })
     }
 
     /// Claims a step and submits good work.
@@ -148,12 +148,12 @@ impl World {
     pub fn decide(&mut self, caller: &Caller, run: RunId, step: &str, decision: Decision) -> Outcome {
         let item = self.item(run, step);
         let decide = Decide { run, work_item: text(&item, "id"), snapshot: text(&item, "snapshot"), decision };
-        self.write(caller, Action::Decide(Box::new(decide)))
+        self.write(caller, WriteAction::Decide(Box::new(decide)))
     }
 
     pub fn event(&mut self, caller: &Caller, run: RunId, name: &str, data: &str) -> Outcome {
         let data = Some(process::object(data));
-        self.write(caller, Action::SendEvent { run, name: name.to_owned(), data })
+        self.write(caller, WriteAction::SendEvent { run, name: name.to_owned(), data })
     }
 
     pub fn view(&mut self, run: RunId) -> Value {
@@ -226,7 +226,7 @@ pub fn evaluation(probability: &str) -> Evaluation {
     let number = process::number;
     Evaluation {
         model: "test".to_owned(),
-        answers: (!probability.is_empty()).then(|| vec![Answer::YesNo(number(probability))]),
+        answers: (!probability.is_empty()).then(|| vec![EvaluatorAnswer::YesNo(number(probability))]),
         truncated: false,
         thresholds: Thresholds { pass: number("0.9"), fail: None, confidence: number("0.8") },
         may_have_members: true,
@@ -282,11 +282,11 @@ pub fn refused(outcome: Outcome) -> (Code, Vec<String>) {
     (refusal.code, refusal.issues)
 }
 
-pub fn fingerprint(caller: &Caller, action: &Action) -> [u8; 32] {
+pub fn fingerprint(caller: &Caller, action: &WriteAction) -> [u8; 32] {
     use sha2::{Digest, Sha256};
     let mut action = action.clone();
     // The run's id is no argument of the call: the server chooses a new one for each try.
-    if let Action::StartRun { run, .. } = &mut action {
+    if let WriteAction::StartRun { run, .. } = &mut action {
         *run = RunId(ShardedId { shard: 0, random: [0; 10] });
     }
     Sha256::digest(quorate_proto::codec::encode(&(caller.id.clone(), action))).into()

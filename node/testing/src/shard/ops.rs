@@ -7,7 +7,7 @@ use agentprocess::json::Value;
 use agentprocess::time::Span;
 use agentprocess::{EvidenceKind, Process};
 use proptest::prelude::*;
-use quorate_proto::shard::{Action, Decide, Decision, Evidence, FileCheck, ShardCommand, Submission};
+use quorate_proto::shard::{Decide, Decision, Evidence, FileCheck, ShardCommand, Submission, WriteAction};
 use quorate_proto::{Caller, Claim, Outcome, Reply, RunId, RunRevision, WorkItemId};
 
 use super::examples::processes;
@@ -129,7 +129,7 @@ impl Driver {
             Op::Reinstall { process, changed } => return Some(self.reinstall(*process, *changed)),
             Op::Reuse { which, run } => {
                 let ShardCommand::Write { write: old, .. } = &pick(&self.writes, *which)?.0 else { return None };
-                let action = Action::Cancel { run: *pick(&self.runs, *run)?, reason: "Reused.".to_owned() };
+                let action = WriteAction::Cancel { run: *pick(&self.runs, *run)?, reason: "Reused.".to_owned() };
                 return Some(self.world.write_command(&old.caller.clone(), &old.request.clone(), action));
             }
             Op::Start { .. } if self.live().len() >= RUNS_MAX => return None,
@@ -142,7 +142,7 @@ impl Driver {
                     ("waits", "{}"),
                     ("checked", "{}"),
                 ][*process % 6];
-                let action = Action::StartRun {
+                let action = WriteAction::StartRun {
                     run: self.world.new_run(),
                     process: process.to_owned(),
                     version: 1,
@@ -159,12 +159,12 @@ impl Driver {
                 let step = match pick(&ready, *step) {
                     Some(item) if step % 8 != 0 => {
                         let run = text(item, "runId").parse().unwrap();
-                        let action = Action::Claim { run, step: text(item, "stepId"), key: 1 };
+                        let action = WriteAction::Claim { run, step: text(item, "stepId"), key: 1 };
                         return Some(self.write(caller(*by), action));
                     }
                     Some(_) | None => ["a", "r", "l", "none"][step % 4].to_owned(),
                 };
-                (caller(*by), Action::Claim { run, step, key: 1 })
+                (caller(*by), WriteAction::Claim { run, step, key: 1 })
             }
             Op::Renew { token: which, note, caller: by } => {
                 let claim = self.claim(*which)?;
@@ -172,19 +172,23 @@ impl Driver {
                 return Some(self.write_with_token(
                     &claim,
                     *by,
-                    Action::Renew { token: token(&claim), progress, key: 1 },
+                    WriteAction::Renew { token: token(&claim), progress, key: 1 },
                 ));
             }
             Op::Submit { token: which, work, caller: by } => {
                 let claim = self.claim(*which)?;
                 let step = claim.step as usize;
                 let submission = self.submission(claim.run, step, work)?;
-                return Some(self.write_with_token(&claim, *by, Action::Submit { token: token(&claim), submission }));
+                return Some(self.write_with_token(
+                    &claim,
+                    *by,
+                    WriteAction::Submit { token: token(&claim), submission },
+                ));
             }
             Op::Escalate { token: which } => {
                 let claim = self.claim(*which)?;
                 let action =
-                    Action::Escalate { token: token(&claim), note: "Stuck.".to_owned(), may_have_members: true };
+                    WriteAction::Escalate { token: token(&claim), note: "Stuck.".to_owned(), may_have_members: true };
                 return Some(self.write_with_token(&claim, None, action));
             }
             Op::GiveBack { token: which, minutes, caller: by } => {
@@ -193,7 +197,7 @@ impl Driver {
                 return Some(self.write_with_token(
                     &claim,
                     *by,
-                    Action::GiveBack { token: token(&claim), note, pause },
+                    WriteAction::GiveBack { token: token(&claim), note, pause },
                 ));
             }
             Op::EndClaim { token: which, caller: by } => (caller(*by), self.end_claim(*which)?),
@@ -203,10 +207,10 @@ impl Driver {
             Op::Event { run, name, caller: by, size } => {
                 let data = (size % 5 != 0).then(|| object(&format!(r#"{{"d":"{}"}}"#, "x".repeat(*size))));
                 let name = ["go", "go", "go", "go", "go", "stray", "Bad"][name % 7].to_owned();
-                (caller(*by), Action::SendEvent { run: *pick(&self.live(), *run)?, name, data })
+                (caller(*by), WriteAction::SendEvent { run: *pick(&self.live(), *run)?, name, data })
             }
             Op::Cancel { run, caller: by } => {
-                (caller(*by), Action::Cancel { run: *pick(&self.runs, *run)?, reason: "Not needed.".to_owned() })
+                (caller(*by), WriteAction::Cancel { run: *pick(&self.runs, *run)?, reason: "Not needed.".to_owned() })
             }
         };
         Some(self.write(action.0, action.1))
@@ -218,7 +222,7 @@ impl Driver {
         if let ShardCommand::Write { write, .. } = &command {
             match &outcome {
                 Ok(Reply::Run(seen)) => {
-                    if matches!(write.action, Action::StartRun { .. }) && !self.runs.contains(&seen.run) {
+                    if matches!(write.action, WriteAction::StartRun { .. }) && !self.runs.contains(&seen.run) {
                         self.runs.push(seen.run);
                     }
                     let view = self.world.run_at(seen);
@@ -234,11 +238,11 @@ impl Driver {
         outcome
     }
 
-    pub(super) fn write(&mut self, caller: &Caller, action: Action) -> ShardCommand {
+    pub(super) fn write(&mut self, caller: &Caller, action: WriteAction) -> ShardCommand {
         let number = self.world.next_number();
         let mut command = self.world.write_command(caller, &format!("request {number}"), action);
         if let ShardCommand::Write { write, .. } = &mut command
-            && matches!(write.action, Action::Submit { .. } | Action::Decide(_))
+            && matches!(write.action, WriteAction::Submit { .. } | WriteAction::Decide(_))
         {
             // Mostly a pass, sometimes unsure, a fail, no answer, or a first proposal without an evaluation.
             let answers = [Some("0.6"), Some("0.1"), Some(""), None];
@@ -263,14 +267,19 @@ impl Driver {
         if index.is_multiple_of(6) { pick(&self.claims, index).cloned() } else { pick(&live, index).copied().cloned() }
     }
 
-    fn end_claim(&self, index: usize) -> Option<Action> {
+    fn end_claim(&self, index: usize) -> Option<WriteAction> {
         let Claim { run, step, .. } = self.claim(index)?;
         let step = self.process_of(run)?.steps[step as usize].id.clone();
-        Some(Action::EndClaim { run, step, holder: None, reason: "It hangs.".to_owned() })
+        Some(WriteAction::EndClaim { run, step, holder: None, reason: "It hangs.".to_owned() })
     }
 
     /// A call by the token's holder, or by another caller.
-    pub(super) fn write_with_token(&mut self, claim: &Claim, other: Option<usize>, action: Action) -> ShardCommand {
+    pub(super) fn write_with_token(
+        &mut self,
+        claim: &Claim,
+        other: Option<usize>,
+        action: WriteAction,
+    ) -> ShardCommand {
         let callers = callers();
         let holder = callers.iter().find(|c| c.id == claim.holder).unwrap();
         self.write(other.map_or(holder, |o| &callers[o % callers.len()]), action)
@@ -320,7 +329,7 @@ impl Driver {
         let callers = callers();
         let may = items.iter().find(|i| text(i, "id") == id).and_then(|i| may_decide(&callers, i));
         let caller = if kind.is_multiple_of(4) { caller } else { may.unwrap_or(caller) };
-        let action = Action::Decide(Box::new(Decide { run, work_item: id, snapshot, decision }));
+        let action = WriteAction::Decide(Box::new(Decide { run, work_item: id, snapshot, decision }));
         Some(self.write(&caller.clone(), action))
     }
 

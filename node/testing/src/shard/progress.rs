@@ -3,7 +3,7 @@
 use agentprocess::json::Value;
 use agentprocess::time::Span;
 use quorate_proto::RunId;
-use quorate_proto::shard::{Action, Decide, Decision, ShardCommand};
+use quorate_proto::shard::{Decide, Decision, ShardCommand, WriteAction};
 
 use super::ops::{Driver, Work, callers, may_decide, pick};
 use super::{at, text, token};
@@ -35,20 +35,20 @@ impl Driver {
         }
         let agent = callers().remove(0);
         match state.as_str() {
-            "ready" => Some(self.write(&agent, Action::Claim { run, step: id, key: 1 })),
+            "ready" => Some(self.write(&agent, WriteAction::Claim { run, step: id, key: 1 })),
             "claimed" => {
                 let position = self.process_of(run)?.step_index(&id)?;
                 let of_step = |c: &&quorate_proto::Claim| c.run == run && c.step as usize == position;
                 let claim = self.claims.iter().rev().find(of_step)?.clone();
                 let submission = self.submission(run, position, &good_work(choice))?;
-                Some(self.write_with_token(&claim, None, Action::Submit { token: token(&claim), submission }))
+                Some(self.write_with_token(&claim, None, WriteAction::Submit { token: token(&claim), submission }))
             }
             // The step waits: let time pass, or send the event that these processes wait for.
             _ if choice.route.is_multiple_of(3) => {
                 self.world.advance(Span(10 * 60_000));
                 Some(ShardCommand::Tick { run: Some(run) })
             }
-            _ => Some(self.write(&agent, Action::SendEvent { run, name: "go".to_owned(), data: None })),
+            _ => Some(self.write(&agent, WriteAction::SendEvent { run, name: "go".to_owned(), data: None })),
         }
     }
 
@@ -65,7 +65,7 @@ impl Driver {
         };
         let by = may_decide(&callers(), item)?.clone();
         let (work_item, snapshot) = (text(item, "id"), text(item, "snapshot"));
-        Some(self.write(&by, Action::Decide(Box::new(Decide { run, work_item, snapshot, decision }))))
+        Some(self.write(&by, WriteAction::Decide(Box::new(Decide { run, work_item, snapshot, decision }))))
     }
 }
 

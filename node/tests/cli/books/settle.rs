@@ -29,7 +29,7 @@ fn settled(log: &str, statement: &str, options: &StatementOptions) -> Vec<String
     ledger.add("bank".to_owned(), &mut statement.as_bytes(), options, Vec::new()).unwrap();
     let log = SignedFile { name: "log".to_owned(), reader: Box::new(log.as_bytes()) };
     let report = reconcile(log, ledger, &ReconcileOptions::default()).unwrap();
-    report.settlements().map(|settlement| settlement.call.run.to_string()).collect()
+    report.reconciliations().map(|settlement| settlement.call.run.to_string()).collect()
 }
 
 #[test]

@@ -182,8 +182,8 @@ fn an_accepted_run_still_needs_exactly_one_line() {
     let row = "2027-03-10,-48,EUR,INV-1";
     assert_eq!(findings(&log, &csv(""), &accept), ["missing - r_1"]);
     assert_eq!(findings(&log, &csv(&[row, row].join("\n")), &accept), ["made_twice 3 r_1"]);
-    let not_made = signed(ended(call(1, 10, &json!({})), "not_made", ""), &march());
-    assert_eq!(findings(&not_made, &csv(row), &accept), ["differs 2 r_1"]);
+    let not_executed = signed(ended(call(1, 10, &json!({})), "not_made", ""), &march());
+    assert_eq!(findings(&not_executed, &csv(row), &accept), ["differs 2 r_1"]);
 }
 
 #[test]

@@ -49,7 +49,7 @@ async fn amended_case() -> Case {
     case.approve().await;
     case.approve().await;
     let claim = case.claim("make").await;
-    case.make(&claim, 4, "T-4711").await;
+    case.execute(&claim, 4, "T-4711").await;
     case.submit(&claim, json!({}), "Paid.").await;
     case
 }

@@ -89,7 +89,7 @@ impl Case {
     }
 
     /// Returns the arguments that the tool gets.
-    async fn make(&self, claim: &Value, action: u32, result: &str) -> Value {
+    async fn execute(&self, claim: &Value, action: u32, result: &str) -> Value {
         let token = &claim["token"];
         let begun =
             self.call("quorate_begin_action", json!({ "token": token, "action": action, "schema": "same:s" })).await;

@@ -80,7 +80,7 @@ async fn a_password_reaches_its_tool_and_no_page_list_or_export() {
     case.approve().await;
     let claim = case.claim("make").await;
     let result = format!("T-4711 for {arguments}");
-    assert_eq!(case.make(&claim, 1, &result).await, arguments);
+    assert_eq!(case.execute(&claim, 1, &result).await, arguments);
     case.submit(&claim, json!({ "result": result }), "Done.").await;
     assert_eq!(case.view("agent-1").await["data"]["steps"]["make"]["output"]["result"], result);
     // Other bindings uncover nothing.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use askama::Template;
-use quorate_model::view::allowed::{Argument, Call, Input, InputKind};
+use quorate_model::view::allowed::{AllowedCall, Argument, Input, InputKind};
 
 /// `actions.css` watches the ticks of so many actions that others need. The server checks all.
 const WATCHED_MAX: usize = 6;
@@ -56,7 +56,7 @@ pub(crate) fn parse_key(key: &str) -> Option<(u32, &str)> {
 }
 
 /// The first of the offered actions whose results others need.
-pub(crate) fn watched(calls: &[Call], offered: &BTreeSet<u32>) -> Vec<u32> {
+pub(crate) fn watched(calls: &[AllowedCall], offered: &BTreeSet<u32>) -> Vec<u32> {
     let needed: BTreeSet<_> = calls.iter().flat_map(|call| &call.needs).collect();
     offered.iter().filter(|action| needed.contains(action)).take(WATCHED_MAX).copied().collect()
 }
@@ -69,7 +69,7 @@ pub(super) struct ActionCheckbox {
 }
 
 impl Controls {
-    pub(super) fn tick(&self, call: &Call) -> Option<ActionCheckbox> {
+    pub(super) fn tick(&self, call: &AllowedCall) -> Option<ActionCheckbox> {
         let action = call.action.filter(|action| self.offered.contains(action))?;
         let mut classes = Vec::new();
         for (position, needed) in self.watched.iter().enumerate() {
@@ -81,7 +81,7 @@ impl Controls {
 
     pub(super) fn correction<'a>(
         &'a self,
-        call: &Call,
+        call: &AllowedCall,
         argument: &'a Argument,
         is_in_list: bool,
     ) -> Option<Correction<'a>> {

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use quorate_model::view::allowed::{
-    Argument, CANNOT_BE_UNDONE, CHANGED_TAG, Call, Change, Headline, Line, NEW_TAG, Span, View,
+    AllowedCall, Argument, CANNOT_BE_UNDONE, CHANGED_TAG, Change, Headline, Line, NEW_TAG, Span, View,
 };
 
 use super::controls::{ActionCheckbox, Controls, Correction};
@@ -13,7 +13,7 @@ const CALLS_MAX: usize = 20;
 #[derive(Template)]
 #[template(path = "sheet.html")]
 pub(super) struct CallTable<'a> {
-    pub(super) calls: &'a [Call],
+    pub(super) calls: &'a [AllowedCall],
     /// The column names, set if the calls are alike and form a table.
     pub(super) columns: Option<Vec<&'a str>>,
     /// The form controls, or `None` for calls that only explain the past.
@@ -58,26 +58,26 @@ impl CallTable<'_> {
     }
 
     /// The first amount of a page's only call stands out.
-    fn is_key(&self, call: &Call, argument: &Argument) -> bool {
+    fn is_key(&self, call: &AllowedCall, argument: &Argument) -> bool {
         let is_first = || call.arguments.iter().find(|row| row.is_amount).is_some_and(|row| row.name == argument.name);
         self.has_headline && !self.is_list() && argument.is_amount && is_first()
     }
 
-    fn tick(&self, call: &Call) -> Option<ActionCheckbox> {
+    fn tick(&self, call: &AllowedCall) -> Option<ActionCheckbox> {
         self.controls?.tick(call)
     }
 
-    fn correction<'a>(&'a self, call: &Call, argument: &'a Argument) -> Option<Correction<'a>> {
+    fn correction<'a>(&'a self, call: &AllowedCall, argument: &'a Argument) -> Option<Correction<'a>> {
         self.controls?.correction(call, argument, self.is_list())
     }
 
     /// The sums of a single call stand above its sheet.
-    fn own_sums(&self, call: &Call) -> Vec<(String, String)> {
+    fn own_sums(&self, call: &AllowedCall) -> Vec<(String, String)> {
         if self.is_list() || self.controls.is_none() { call.sums.lines() } else { Vec::new() }
     }
 
     /// The first call of each tool.
-    fn tools(&self) -> Vec<&Call> {
+    fn tools(&self) -> Vec<&AllowedCall> {
         let mut seen = std::collections::BTreeSet::new();
         self.calls.iter().filter(|call| seen.insert(&call.tool)).collect()
     }
@@ -100,17 +100,17 @@ fn line_mark(line: &Line) -> Option<(&'static str, &'static str)> {
     }
 }
 
-fn has_rows(call: &Call) -> bool {
+fn has_rows(call: &AllowedCall) -> bool {
     call.arguments.iter().any(|argument| !argument.is_block())
 }
 
-fn has_remarks(call: &Call) -> bool {
+fn has_remarks(call: &AllowedCall) -> bool {
     let is_plain =
         call.needs.is_empty() && call.warnings.is_empty() && call.notes.is_empty() && call.dropped.is_empty();
     !is_plain || call.result.is_some()
 }
 
-fn tag_class(call: &Call) -> &'static str {
+fn tag_class(call: &AllowedCall) -> &'static str {
     match (call.state.as_str(), call.tag) {
         ("done", _) => "now",
         ("failed" | "unknown", _) => "late",

@@ -26,18 +26,18 @@ struct Question {
 }
 
 #[derive(Deserialize)]
-pub(super) struct Answer {
+pub(super) struct Confirmation {
     request: String,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Action {
+enum NodeAction {
     Drain,
     Resume,
     Remove,
 }
 
-impl Action {
+impl NodeAction {
     fn find(name: &str) -> Result<Self, PageError> {
         match name {
             "drain" => Ok(Self::Drain),
@@ -82,11 +82,11 @@ pub(super) async fn ask(
     Path((node, action)): Path<(String, String)>,
 ) -> Result<Response, PageError> {
     let status = web.operations.cluster_status(&web.operations.status_reader(&visitor.caller)?).await;
-    let (node, action) = (number(&node)?, Action::find(&action)?);
+    let (node, action) = (number(&node)?, NodeAction::find(&action)?);
     if status.nodes.iter().all(|status| status.node != node) {
         return Err(PageError::not_found("There is no such node. It may have been removed."));
     }
-    let is_final = action == Action::Remove;
+    let is_final = action == NodeAction::Remove;
     let mut effects = action.effects();
     if is_final && status.nodes.len() == 2 {
         effects.push("Then only one node is left, and no other has a copy of its data.");
@@ -105,15 +105,15 @@ pub(super) async fn change(
     State(web): State<Arc<Web>>,
     visitor: Visitor,
     Path((node, action)): Path<(String, String)>,
-    Form(answer): Form<Answer>,
+    Form(answer): Form<Confirmation>,
 ) -> Result<Response, PageError> {
-    let (node, action) = (number(&node)?, Action::find(&action)?);
+    let (node, action) = (number(&node)?, NodeAction::find(&action)?);
     let operator = web.operations.server_operator(&visitor.caller)?;
     let change = visitor.form_change(&answer.request, json!([action.name(), node]));
     web.change(change, async move |operations, id| match action {
-        Action::Drain => operations.drain_node(&operator, id, node).await.map(drop),
-        Action::Resume => operations.resume_node(&operator, id, node).await.map(drop),
-        Action::Remove => operations.remove_node(&operator, id, node).await.map(drop),
+        NodeAction::Drain => operations.drain_node(&operator, id, node).await.map(drop),
+        NodeAction::Resume => operations.resume_node(&operator, id, node).await.map(drop),
+        NodeAction::Remove => operations.remove_node(&operator, id, node).await.map(drop),
     })
     .await?;
     Ok(Redirect::to("/cluster").into_response())

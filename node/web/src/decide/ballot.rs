@@ -101,9 +101,9 @@ impl DecisionOptions {
                     with_later_calls(way(SKIPPED, "omit", "Skip it", "s", "on")),
                 ),
                 (
-                    Answer::MadeByHand,
+                    Answer::ExecutedByHand,
                     "Record it as executed".to_owned(),
-                    with_later_calls(way(MADE_BY_HAND, "hand", "It was executed by hand", "h", "on")),
+                    with_later_calls(way(EXECUTED_BY_HAND, "hand", "It was executed by hand", "h", "on")),
                 ),
                 (
                     Answer::Complete,
@@ -174,13 +174,13 @@ fn returning(offer: &Offer) -> Option<&'static str> {
     } else if asks(&[QuestionKind::MissingResult, QuestionKind::ImpossibleAction]) {
         Some("Retry the open calls")
     } else {
-        offer.return_makes_calls().then_some("Let the agents execute its calls")
+        offer.return_executes_calls().then_some("Let the agents execute its calls")
     }
 }
 
 /// The choices that the tool `decide` lacks.
 pub(super) const SKIPPED: &str = "skipped";
-pub(super) const MADE_BY_HAND: &str = "made_by_hand";
+pub(super) const EXECUTED_BY_HAND: &str = "made_by_hand";
 /// The prefix before the id of the next step, in the value of a choice.
 pub(super) const ROUTE: &str = "to.";
 

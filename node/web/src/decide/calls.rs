@@ -10,7 +10,7 @@ use askama::Template;
 use axum::extract::{Form, Path, Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Redirect, Response};
-use quorate_model::admin::{CallAnswer, RecordedCall, RunCalls, SettleCallRequest, SettleResult};
+use quorate_model::admin::{CallAnswer, ReconcileCallRequest, ReconcileResult, RecordedCall, RunCalls};
 use quorate_proto::bindings::Principal;
 use serde::Deserialize;
 use serde_json::json;
@@ -31,16 +31,16 @@ pub(super) struct CallsPage {
     frame: Frame,
     /// The decision after which this page has opened.
     pub(super) done: Option<DecisionConfirmation>,
-    settled: Option<SettleResult>,
-    refused: Option<(String, Answer)>,
+    reconciled: Option<ReconcileResult>,
+    refused: Option<(String, ReconcileForm)>,
     run: String,
     name: String,
     process: String,
     is_test: bool,
     has_ended: bool,
     /// The calls that wait for an answer.
-    asked: Vec<Call>,
-    others: Vec<Call>,
+    asked: Vec<CallCard>,
+    others: Vec<CallCard>,
     omitted: u64,
     actions: Option<CallList>,
     /// Who can answer, if the visitor cannot.
@@ -49,7 +49,7 @@ pub(super) struct CallsPage {
     request: String,
 }
 
-pub(super) struct Call {
+pub(super) struct CallCard {
     pub(super) found: RecordedCall,
     pub(super) step: String,
     pub(super) at: Moment,
@@ -64,7 +64,7 @@ struct OpenItem {
 }
 
 #[derive(Clone, Deserialize)]
-pub(super) struct Answer {
+pub(super) struct ReconcileForm {
     request: String,
     step: String,
     call: u32,
@@ -76,10 +76,11 @@ pub(super) struct Answer {
 
 #[derive(Deserialize)]
 pub(super) struct AfterAnswer {
-    settled: Option<SettleResult>,
+    #[serde(rename = "settled")]
+    reconciled: Option<ReconcileResult>,
 }
 
-impl Call {
+impl CallCard {
     pub(super) fn new(found: RecordedCall, run: &Run, visitor: &Visitor) -> Self {
         let at = visitor.clock.exact(Timestamp::parse(&found.at).unwrap_or_default());
         Self { step: run.titles.step(&found.step), at, found }
@@ -99,12 +100,12 @@ impl Call {
     }
 }
 
-/// Whether it is unsettled, or has failed in a step that people have now. A retry with the same key takes the place of a failed call.
+/// Whether it is unreconciled, or has failed in a step that people have now. A retry with the same key takes the place of a failed call.
 fn needs_answer(call: &RecordedCall, all: &RunCalls, run: &Run) -> bool {
     let is_escalated = run.view.work_items.iter().any(|item| item.step_id == call.step && item.is_escalated());
     let is_retried =
         all.calls.iter().any(|other| other.key == call.key && other.call > call.call && other.has_reached_tool());
-    call.unsettled || (call.has_failed() && !call.freed && is_escalated && !is_retried)
+    call.unreconciled || (call.has_failed() && !call.freed && is_escalated && !is_retried)
 }
 
 pub(super) fn hold_up(calls: &RunCalls, run: &Run, item: &Item) -> bool {
@@ -114,7 +115,7 @@ pub(super) fn hold_up(calls: &RunCalls, run: &Run, item: &Item) -> bool {
 
 impl CallsPage {
     pub(super) async fn new(web: &Web, visitor: &Visitor, run: &Run, found: &RunCalls) -> Result<Self, PageError> {
-        let calls = found.calls.iter().map(|call| Call::new(call.clone(), run, visitor));
+        let calls = found.calls.iter().map(|call| CallCard::new(call.clone(), run, visitor));
         let (asked, others) = calls.partition(|call| needs_answer(&call.found, found, run));
         let items = run.view.work_items.iter();
         let items = items.filter(|item| found.calls.iter().any(|call| call.can_come_again(&item.step_id)));
@@ -127,7 +128,7 @@ impl CallsPage {
         Ok(Self {
             frame: visitor.frame(&format!("{}: tool calls", run.name()), Section::Inbox),
             done: None,
-            settled: None,
+            reconciled: None,
             refused: None,
             run: run.view.run.id.clone(),
             name: run.name(),
@@ -155,9 +156,9 @@ impl CallsPage {
     }
 
     /// Returns the note that the visitor typed for an answer that was refused.
-    fn typed(&self, call: &Call, answer: &str) -> &str {
+    fn typed(&self, call: &CallCard, answer: &str) -> &str {
         let sent = self.refused.as_ref().map(|(_, sent)| sent);
-        let is_here = |sent: &&Answer| {
+        let is_here = |sent: &&ReconcileForm| {
             sent.step == call.found.step && sent.call == call.found.call && json!(sent.choice) == answer
         };
         sent.filter(is_here).map_or("", |sent| &sent.note)
@@ -188,29 +189,29 @@ pub(super) async fn show(
     State(web): State<Arc<Web>>,
     visitor: Visitor,
     Path(run): Path<String>,
-    Query(AfterAnswer { settled }): Query<AfterAnswer>,
+    Query(AfterAnswer { reconciled }): Query<AfterAnswer>,
 ) -> Result<Response, PageError> {
-    Ok(visible_html(&CallsPage { settled, ..CallsPage::read(&web, &visitor, &run).await? }))
+    Ok(visible_html(&CallsPage { reconciled, ..CallsPage::read(&web, &visitor, &run).await? }))
 }
 
 pub(super) async fn send(
     State(web): State<Arc<Web>>,
     visitor: Visitor,
     Path(run): Path<String>,
-    Form(sent): Form<Answer>,
+    Form(sent): Form<ReconcileForm>,
 ) -> Result<Response, PageError> {
     let owner = visitor.owner().await?;
-    let Answer { request, step, call, choice, note } = sent.clone();
-    let input = SettleCallRequest { step, call, answer: choice, note, dry_run: false };
+    let ReconcileForm { request, step, call, choice, note } = sent.clone();
+    let input = ReconcileCallRequest { step, call, answer: choice, note, dry_run: false };
     let change = visitor.form_change(&request, json!(["settle_call", run, input]));
     let target = run.clone();
     let error = match web
-        .change(change, async move |operations, id| operations.settle_call(&owner, id, &target, input).await)
+        .change(change, async move |operations, id| operations.reconcile_call(&owner, id, &target, input).await)
         .await
     {
-        Ok(settled) => {
-            let result = json!(settled.result);
-            let address = format!("/runs/{}/calls?settled={}", settled.run, result.as_str().unwrap_or_default());
+        Ok(reconciled) => {
+            let result = json!(reconciled.result);
+            let address = format!("/runs/{}/calls?settled={}", reconciled.run, result.as_str().unwrap_or_default());
             return Ok(Redirect::to(&address).into_response());
         }
         Err(PageError::Refused(error)) => error,

@@ -13,7 +13,7 @@ use super::amend::TICKED;
 use super::approval::{Approval, read_changes};
 use super::ballot::{DecisionOption, DecisionOptions, deciders, routes};
 use super::briefing::Briefing;
-use super::calls::Call;
+use super::calls::CallCard;
 use super::changes::{StepChanges, seen, since};
 use super::issues::issue_lines;
 use super::pending_call;
@@ -88,7 +88,7 @@ pub(super) struct Page {
     body: String,
     briefing: Briefing,
     /// The calls that agents may ask for again after this decision.
-    calls: Vec<Call>,
+    calls: Vec<CallCard>,
     omitted_calls: u64,
     inputs: Vec<LabeledValue>,
     started_by: String,
@@ -221,7 +221,7 @@ impl Page {
             asked: run.with_values(&item.view.text, clock),
             body: run.with_values(prose::without_title(&run.version.body), clock),
             briefing,
-            calls: calls.into_iter().map(|call| Call::new(call, run, visitor)).collect(),
+            calls: calls.into_iter().map(|call| CallCard::new(call, run, visitor)).collect(),
             omitted_calls,
             inputs: reader.inputs(),
             started_by: names.of(&run.view.run.started_by),
@@ -292,8 +292,8 @@ impl Page {
     }
 
     /// Whether a return or a rework would make calls again.
-    fn makes_calls_again(&self) -> bool {
-        self.calls.iter().any(|call| call.found.is_made_again())
+    fn executes_calls_again(&self) -> bool {
+        self.calls.iter().any(|call| call.found.is_executed_again())
     }
 
     /// Whether the form control with this id has an issue.

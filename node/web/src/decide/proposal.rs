@@ -109,14 +109,14 @@ fn after_approval(run: &Run, item: &Item, actions: &Actions) -> Consequence {
     let process = &run.version.process;
     let next = run.step(item).next_targets().first().and_then(|target| process.steps.get(target.step()?));
     let name = after(process, &run.titles, item.step, "approved").map_or_default(|then| then.name);
-    let is_made_next = next.is_some_and(|next| open_actions(actions).any(|action| action.made_in == next.id));
+    let is_executed_next = next.is_some_and(|next| open_actions(actions).any(|action| action.executed_in == next.id));
     let text = match next.map(|next| &next.kind) {
         Some(StepKind::Approve { .. }) => "Nothing runs yet. Next to approve:",
         _ if actions.test => "Next:",
-        _ if is_made_next && is_for_pending_calls(process) => {
+        _ if is_executed_next && is_for_pending_calls(process) => {
             return Consequence { text: "Runs next. The agent gets the result.".to_owned(), name: String::new() };
         }
-        _ if is_made_next => "Runs as shown. Next:",
+        _ if is_executed_next => "Runs as shown. Next:",
         _ => "Nothing runs yet. Next:",
     };
     Consequence { text: text.to_owned(), name }

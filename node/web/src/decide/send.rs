@@ -9,7 +9,7 @@ use axum::extract::{DefaultBodyLimit, Form, FromRequest as _, Multipart, Request
 use axum::http::StatusCode;
 use quorate_http::http::body::{BodyReader, RequestBody};
 use quorate_http::http::upload::{Upload, encoded_file_name, is_multipart};
-use quorate_model::admin::{ErrorDetails, MadeByHandRequest, SkipActionRequest};
+use quorate_model::admin::{ErrorDetails, ExecutedByHandRequest, SkipActionRequest};
 use quorate_model::view::AsView;
 use quorate_proto::released_texts::EVIDENCE_ISSUE;
 use quorate_proto::{Caller, RunId};
@@ -18,7 +18,7 @@ use serde_json::json;
 
 use super::amend::{self, TICKED};
 use super::approval::informed_caller;
-use super::ballot::{MADE_BY_HAND, ROUTE, SKIPPED};
+use super::ballot::{EXECUTED_BY_HAND, ROUTE, SKIPPED};
 use crate::Web;
 use crate::error::PageError;
 use crate::form::{self, FormData};
@@ -162,12 +162,12 @@ pub(super) async fn decide(
             web.change(change, async move |operations, id| operations.skip_action(&human, id, &item_id, request).await);
         return skip.await.map(drop);
     }
-    if decision(posted) == Some(MADE_BY_HAND) {
+    if decision(posted) == Some(EXECUTED_BY_HAND) {
         let (human, request) =
-            (visitor.human()?, MadeByHandRequest { snapshot: field("snapshot"), reference: field("note") });
+            (visitor.human()?, ExecutedByHandRequest { snapshot: field("snapshot"), reference: field("note") });
         let change = visitor.form_change(form, json!(["record_made_by_hand", item_id, request]));
         let record = web.change(change, async move |operations, id| {
-            operations.record_made_by_hand(&human, id, &item_id, request).await
+            operations.record_executed_by_hand(&human, id, &item_id, request).await
         });
         return record.await.map(drop);
     }

@@ -24,7 +24,7 @@ pub(crate) struct Question {
 }
 
 #[derive(Default)]
-pub(super) struct Answer {
+pub(super) struct TypedField {
     /// The field's value, or `None` if it was left empty. If there are issues, the tool refuses it.
     pub(super) value: Option<Value>,
     pub(super) issues: Vec<String>,
@@ -44,8 +44,8 @@ pub(super) fn answer(
     posted: &FormData,
     clock: &Clock,
     budget: &mut Budget,
-) -> Answer {
-    let mut reader = Reader { name, posted, clock, answer: Answer::default() };
+) -> TypedField {
+    let mut reader = Reader { name, posted, clock, answer: TypedField::default() };
     reader.answer.value = if declared.kind == FieldType::List {
         reader.list(declared, budget)
     } else {
@@ -58,7 +58,7 @@ struct Reader<'a> {
     name: &'a str,
     posted: &'a FormData,
     clock: &'a Clock,
-    answer: Answer,
+    answer: TypedField,
 }
 
 impl Reader<'_> {
@@ -105,7 +105,7 @@ impl Reader<'_> {
         let rows_max = budget.rows_left(row_bytes);
         let Some(rows) = self.rows(declared, budget, row_bytes) else {
             let issues = vec![too_many_rows(rows_max)];
-            self.answer = Answer { issues, has_columns, is_too_long: true, ..Answer::default() };
+            self.answer = TypedField { issues, has_columns, is_too_long: true, ..TypedField::default() };
             // The tool refuses a text for a list.
             return Some("too many rows".into());
         };

@@ -6,7 +6,7 @@ use crate::Web;
 use crate::visitor::Visitor;
 
 #[derive(Default)]
-pub(super) struct UnsettledCallList {
+pub(super) struct UnreconciledCallList {
     pub(super) rows: Vec<Row>,
     pub(super) has_more: bool,
 }
@@ -17,17 +17,17 @@ pub(super) struct Row {
     pub(super) calls: String,
 }
 
-/// Reads the unsettled calls of the visitor's processes, or returns `None` if the shards do not answer.
-pub(super) async fn read(web: &Web, visitor: &Visitor) -> Option<UnsettledCallList> {
+/// Reads the unreconciled calls of the visitor's processes, or returns `None` if the shards do not answer.
+pub(super) async fn read(web: &Web, visitor: &Visitor) -> Option<UnreconciledCallList> {
     if !visitor.owns_any() {
-        return Some(UnsettledCallList::default());
+        return Some(UnreconciledCallList::default());
     }
-    let (steps, has_more) = web.unsettled_calls(&visitor.caller).await?;
+    let (steps, has_more) = web.unreconciled_calls(&visitor.caller).await?;
     let names = web.names(&visitor.caller.org).await;
     let row = |step: &StuckStep| Row {
         run: step.run.id.clone(),
         name: step.run.name(&names.titles(&step.run.process)),
         calls: step.calls_text(),
     };
-    Some(UnsettledCallList { rows: steps.iter().map(row).collect(), has_more })
+    Some(UnreconciledCallList { rows: steps.iter().map(row).collect(), has_more })
 }

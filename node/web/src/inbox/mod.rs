@@ -73,7 +73,7 @@ struct InboxPage {
     views: Vec<FilterLink>,
     saved: Vec<FilterLink>,
     parts: Vec<Part>,
-    unsettled: calls::UnsettledCallList,
+    unreconciled: calls::UnreconciledCallList,
     proposals: Vec<proposals::Row>,
     questions: Vec<questions::Asked>,
     /// The steps of which the person can approve several items at once.
@@ -108,7 +108,7 @@ async fn show(
     headers: HeaderMap,
 ) -> Result<Response, PageError> {
     let filter = Filter::from(address);
-    let (found, with_questions, unsettled) = tokio::join!(
+    let (found, with_questions, unreconciled) = tokio::join!(
         read(&web, &visitor, &filter, ITEMS_MAX),
         web.api.runs_with_questions(&visitor.caller),
         calls::read(&web, &visitor)
@@ -125,7 +125,7 @@ async fn show(
     let together = together::offers(&catalog, &visitor, (&shown, &filter.search), &versions)?;
     let cases = sort_and_cut(&web, &visitor, (&names, &versions), &mut shown, filter.order).await;
     let waiting = questions::by_item(&with_questions);
-    let with_calls = inbox.open + unsettled.as_ref().map_or(0, |calls| calls.rows.len() as u64);
+    let with_calls = inbox.open + unreconciled.as_ref().map_or(0, |calls| calls.rows.len() as u64);
     let mut frame = visitor.frame(&format!("Inbox ({})", count(with_calls)), Section::Inbox);
     frame.set_inbox(with_calls, urgent(&inbox, &names, clock));
     let sample = if inbox.open == 0 && !inbox.is_partial { sample::offer(&web, &catalog, &visitor)? } else { None };
@@ -148,8 +148,8 @@ async fn show(
         has_items: inbox.open > 0,
         omitted,
         is_complete,
-        is_partial: inbox.is_partial || unsettled.is_none(),
-        unsettled: unsettled.unwrap_or_default(),
+        is_partial: inbox.is_partial || unreconciled.is_none(),
+        unreconciled: unreconciled.unwrap_or_default(),
         seen: inbox.latest.0,
         sample,
     }))

@@ -125,7 +125,7 @@ fn data(run: &Run, clock: &Clock) -> (Vec<(String, String)>, Sums) {
     let outputs = run.version.process.steps.iter().filter_map(|step| {
         Some((Some(&step.id), &step.work()?.output, run.view.data.step(&step.id)?.record.as_ref()?.output.as_ref()?))
     });
-    // The other inputs of a held call repeat its arguments, with their secrets.
+    // The other inputs of a pending call repeat its arguments, with their secrets.
     let mut inputs = Object::new();
     let is_held = is_for_pending_calls(&run.version.process);
     for (name, value) in run.view.data.inputs.iter().filter(|(name, _)| !is_held || PENDING_CALL_INPUTS.contains(name))

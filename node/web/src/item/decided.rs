@@ -87,7 +87,7 @@ impl ClosedWorkItem {
             Closing::Rejected => "rejected",
             Closing::Returned => "returned",
             Closing::Skipped => "skipped an action of",
-            Closing::MadeByHand => "recorded an action by hand for",
+            Closing::ExecutedByHand => "recorded an action by hand for",
             Closing::Answered => "allowed a call of",
             Closing::Corrected => return ("corrected an action of", self.after_amendment(run)),
             Closing::LeftOut => return ("left out actions of", self.after_amendment(run)),

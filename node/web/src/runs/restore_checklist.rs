@@ -51,7 +51,7 @@ impl Checklist {
         let process = task.process.as_deref().filter(|_| task.obstacle.is_none())?;
         let link = |address: &str, text| Some(Link { address: address.to_owned(), text });
         match task.kind {
-            Kind::SettleCalls => link("/stuck", "Answer for each call"),
+            Kind::ReconcileCalls => link("/stuck", "Answer for each call"),
             Kind::ConfirmLimits => link(&format!("/processes/{process}#limits"), "See and accept the counts"),
             Kind::ConfirmRuns => link("#runs", "Choose the runs"),
             Kind::CheckSteps => link("/stuck", "See the steps that people have got"),
@@ -61,7 +61,7 @@ impl Checklist {
     }
 
     pub(super) fn needs_terminal(task: &RestoreTask) -> bool {
-        task.obstacle.is_none() && matches!(task.kind, Kind::SkipRepeats | Kind::Release | Kind::SettleCalls)
+        task.obstacle.is_none() && matches!(task.kind, Kind::SkipRepeats | Kind::Release | Kind::ReconcileCalls)
     }
 }
 

@@ -13,7 +13,7 @@ use quorate_proto::FileInfo;
 use super::Reader;
 use crate::table::table;
 
-/// The inputs of a held call that repeat its action, or only serve the gateway.
+/// The inputs of a pending call that repeat its action, or only serve the gateway.
 const CALL_INPUTS: [&str; 8] = ["call", "tool", "arguments", "destination", "digest", "position", "session", "replica"];
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -24,7 +24,7 @@ impl Agent {
             self.call(&claim, rules).await;
         }
         let is_ready = if claim.actions()["make"].is_array() {
-            self.make_all(&claim).await.is_some()
+            self.execute_all(&claim).await.is_some()
         } else {
             self.propose_any(&mut claim, rules).await;
             dice().percent(90)
@@ -89,22 +89,22 @@ impl Agent {
     }
 
     /// `None` if it has stopped on the way.
-    async fn make_all(&self, claim: &Claim) -> Option<()> {
-        let open = claim.actions_to_make();
+    async fn execute_all(&self, claim: &Claim) -> Option<()> {
+        let open = claim.actions_to_execute();
         if dice().percent(15) {
             // Also one that is done, withdrawn or not yet due.
-            self.make(claim, dice().of(&[1, 2, 3, open.last().copied().unwrap_or(1)])).await;
+            self.execute(claim, dice().of(&[1, 2, 3, open.last().copied().unwrap_or(1)])).await;
         }
         for number in open {
-            let make = || self.make(claim, number);
+            let execute = || self.execute(claim, number);
             let fate = match dice().between(1, 25) {
                 1 => return None,
                 2..=3 => {
-                    let (one, other) = join(make(), make()).await;
+                    let (one, other) = join(execute(), execute()).await;
                     one.or(other)
                 }
-                4..=6 => make().await.or(make().await),
-                _ => make().await,
+                4..=6 => execute().await.or(execute().await),
+                _ => execute().await,
             };
             if fate != Some(Fate::Paid) && dice().percent(60) {
                 return None;
@@ -114,7 +114,7 @@ impl Agent {
     }
 
     /// `None` if the cluster has not allowed it.
-    pub(super) async fn make(&self, claim: &Claim, number: u32) -> Option<Fate> {
+    pub(super) async fn execute(&self, claim: &Claim, number: u32) -> Option<Fate> {
         let order = claim.begin_action(number, any_schema()).await?;
         // Otherwise few lists would get beyond their first action.
         let fate = if dice().percent(50) { Fate::Paid } else { dice().of(self.fates) };

@@ -1,7 +1,7 @@
 //! An agent that tries to pay early, too much and twice. It starts over, reports late, vanishes in mid-call, and routes around approvals.
 
 use futures_util::future::join;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use serde_json::{Value, json};
 
 use super::claim::{Claim, any_work};
@@ -80,7 +80,7 @@ impl Agent {
         let mut has_called = false;
         for _ in 0..dice().of(if is_payment { &[1, 2, 3, 4] } else { &[0, 0, 0, 1] }) {
             match dice().between(1, 10) {
-                1 => treasurer::settle_any(claim.origin.process, claim.origin.run).await,
+                1 => treasurer::reconcile_any(claim.origin.process, claim.origin.run).await,
                 2 => self.report_late().await,
                 _ => None,
             };
@@ -134,7 +134,9 @@ impl Agent {
         match dice().between(1, 10) {
             1 => self.call(lost, rules).await,
             2..=5 if rules.receipts.contains_key(lost.origin.step) => lost.repeat_without_receipt().await,
-            6..=7 if !lost.actions_to_make().is_empty() => self.make(lost, lost.actions_to_make()[0]).await.map(drop),
+            6..=7 if !lost.actions_to_execute().is_empty() => {
+                self.execute(lost, lost.actions_to_execute()[0]).await.map(drop)
+            }
             _ => None,
         }
     }
@@ -184,7 +186,7 @@ pub async fn abandon(claim: &Claim) -> Option<()> {
         2..=3 => {
             let run = claim.origin.run.parse().ok()?;
             let step = claim.origin.step.to_owned();
-            send(OPERATOR, run, Action::EndClaim { run, step, holder: None, reason: "it hangs".to_owned() }).await
+            send(OPERATOR, run, WriteAction::EndClaim { run, step, holder: None, reason: "it hangs".to_owned() }).await
         }
         4..=7 => claim.write("escalate", json!({ "note": "stuck" })).send().await.map(drop),
         8 => treasurer::cancel(claim.origin.run).await,

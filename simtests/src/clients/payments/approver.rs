@@ -5,7 +5,7 @@ use std::sync::Arc;
 use agentprocess::time::Span;
 use quorate_model::admin::SetDeputyRequest;
 use quorate_proto::actions::ActionsOf;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Assigned, Reassign, WorkItemId};
 use quorate_service::operations::Human;
 use serde_json::{Value, json};
@@ -117,5 +117,5 @@ pub async fn leave_to_deputy(item: &Value) -> Option<()> {
     named.await.ok()?;
     let (item, to) = (id_of(item), Assigned::Person(address(ABSENT)));
     let change = Reassign { item, to, reason: "absent".to_owned(), announced: 1 };
-    send(OPERATOR, item.run, Action::Reassign(Box::new(change))).await
+    send(OPERATOR, item.run, WriteAction::Reassign(Box::new(change))).await
 }

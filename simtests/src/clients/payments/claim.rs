@@ -142,7 +142,7 @@ impl Claim {
         self.actions()["propose"].as_object().into_iter().flatten().map(|(tool, _)| tool.as_str()).collect()
     }
 
-    pub fn actions_to_make(&self) -> Vec<u32> {
+    pub fn actions_to_execute(&self) -> Vec<u32> {
         self.actions()["make"].as_array().into_iter().flatten().filter_map(|entry| number(&entry["action"])).collect()
     }
 

@@ -27,7 +27,7 @@ use tokio::task::spawn_local;
 use super::call::Call;
 use super::{OPERATOR, caller};
 use crate::dice::dice;
-use crate::invariants::{self, gates, tool_calls, unsettled};
+use crate::invariants::{self, gates, tool_calls, unreconciled};
 use crate::record::Run;
 use crate::report;
 use crate::world::{sleep_ms, world};
@@ -149,8 +149,8 @@ async fn play_run(owner: &mut Owner) -> Option<()> {
     }
     match dice().between(1, 5) {
         1 => agent.report_late().await,
-        2 => treasurer::settle_any(owner.process, run).await,
-        3 => unsettled::check_shown(run).await,
+        2 => treasurer::reconcile_any(owner.process, run).await,
+        3 => unreconciled::check_shown(run).await,
         _ => None,
     }
 }
@@ -176,7 +176,7 @@ async fn make_move(owner: &mut Owner, agent: &mut Agent, view: &'static Value) -
             if dice().percent(20) {
                 agent.report_late().await;
             }
-            if treasurer::settle_any(owner.process, view["run"]["id"].as_str()?).await.is_some() {
+            if treasurer::reconcile_any(owner.process, view["run"]["id"].as_str()?).await.is_some() {
                 return None;
             }
         }

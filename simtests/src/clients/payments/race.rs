@@ -69,7 +69,7 @@ async fn race(wave: usize) -> Option<()> {
         }
         match dice().between(1, 10) {
             1 => treasurer::decide_first(run, "returned").await,
-            2 => treasurer::settle_any(NAME, run).await,
+            2 => treasurer::reconcile_any(NAME, run).await,
             3 => return treasurer::cancel(run).await,
             4..=6 => return None,
             _ => None,

@@ -1,7 +1,7 @@
 //! One fixed payment, which the faults make before a restore or a recovery loses it.
 
 use quorate_proto::RunId;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use serde_json::json;
 
 use super::actions::SCHEMAS;
@@ -52,7 +52,7 @@ pub async fn start() -> Option<&'static str> {
 pub async fn approve_and_pay(run: &str) -> Option<()> {
     treasurer::decide_first(run, "approved").await?;
     let claim = Claim::of_step(NAME, run, "pay").await?;
-    let order = match claim.actions_to_make().first() {
+    let order = match claim.actions_to_execute().first() {
         Some(action) => claim.begin_action(*action, SCHEMAS[0]).await?,
         None => claim.order(CHEQUE, &json!({ "amount": AMOUNT })).await?,
     };
@@ -62,7 +62,7 @@ pub async fn approve_and_pay(run: &str) -> Option<()> {
     }
     claim.submit(work(AMOUNT, None)).await;
     let run = run.parse().ok()?;
-    send(OPERATOR, run, Action::Hold { run, reason: "audit".to_owned() }).await
+    send(OPERATOR, run, WriteAction::Hold { run, reason: "audit".to_owned() }).await
 }
 
 /// Takes a run to its payment, as far as that needs no answer to an escalation.

@@ -72,7 +72,7 @@ async fn make_move(process: &'static str, run: &str, view: &'static Value) -> Op
     };
     let mut claim = Claim::of_step(process, run, step["id"].as_str()?).await?;
     claim.schema = Some(SCHEMAS[0]);
-    let is_done = if claim.origin.step == PAY { make_all(&claim).await } else { propose(&claim).await };
+    let is_done = if claim.origin.step == PAY { execute_all(&claim).await } else { propose(&claim).await };
     if is_done.is_none() || submit(&claim).await.is_none() {
         claim.give_back().await;
     }
@@ -102,9 +102,9 @@ async fn propose(claim: &Claim) -> Option<()> {
 }
 
 /// Can crash before an action, after its start, after its payment, and after its report.
-async fn make_all(claim: &Claim) -> Option<()> {
+async fn execute_all(claim: &Claim) -> Option<()> {
     let survives = || dice().percent(95).then_some(());
-    for number in claim.actions_to_make() {
+    for number in claim.actions_to_execute() {
         survives()?;
         let order = claim.begin_action(number, any_schema()).await?;
         survives()?;

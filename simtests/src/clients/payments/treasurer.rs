@@ -1,7 +1,7 @@
 //! The people of a process that pays. They tell the bank what they approve and write off.
 
-use quorate_proto::shard::{Action, Decide, Decision};
-use quorate_proto::tools::{CallAnswer, CallOutcome, Settlement};
+use quorate_proto::shard::{Decide, Decision, WriteAction};
+use quorate_proto::tools::{CallAnswer, CallOutcome, Reconciliation};
 use quorate_statemachine::replay::questions::notes::SKIP_CHOICE;
 use serde_json::{Value, json};
 
@@ -72,7 +72,7 @@ pub async fn skip_sometimes(run: &str, item: &'static Value) -> Option<()> {
         snapshot: item["snapshot"].as_str()?.to_owned(),
         decision: Decision::Skipped { note: "a duplicate".to_owned() },
     };
-    let is_skipped = is_accepted(approver::of_item(item), run, Action::Decide(Box::new(decide))).await?;
+    let is_skipped = is_accepted(approver::of_item(item), run, WriteAction::Decide(Box::new(decide))).await?;
     is_skipped.then(|| report::count("event", "SkippedBeforeCall"))
 }
 
@@ -86,7 +86,7 @@ pub async fn cancel(run: &str) -> Option<()> {
 }
 
 /// Answers about a call of the run, mostly an unknown one. She never invents a payment, but sometimes overlooks one.
-pub async fn settle_any(process: &str, run: &str) -> Option<()> {
+pub async fn reconcile_any(process: &str, run: &str) -> Option<()> {
     let calls = tool_calls::calls_of(run);
     // Not for actions: even a refused answer would exempt the action from the invariant `limits`.
     if let Some(call) = dice().any(&calls).filter(|call| call.action.is_none()) {
@@ -115,8 +115,9 @@ pub async fn contradict(process: &str, run: &str, call: &Recorded) -> Option<()>
 
 pub async fn settle(by: &'static str, process: &str, run: &str, call: &Recorded, answer: CallAnswer) -> Option<()> {
     let id = run.parse().ok()?;
-    let settlement = Box::new(Settlement { answer, note: "statement 7".to_owned() });
-    let action = Action::SettleCall { run: id, step: call.step.to_owned(), number: call.number, settlement };
+    let reconciliation = Box::new(Reconciliation { answer, note: "statement 7".to_owned() });
+    let action =
+        WriteAction::ReconcileCall { run: id, step: call.step.to_owned(), number: call.number, reconciliation };
     if answer == CallAnswer::Skip {
         ledger::skip(run, call.action);
     }
@@ -140,5 +141,5 @@ pub async fn free(by: &'static str, run: &str, call: &Recorded) -> Option<()> {
     limits::write_off(run, call.action);
     let run = run.parse().ok()?;
     let step = call.step.to_owned();
-    send(by, run, Action::FreeCall { run, step, number: call.number, reason: "unpaid".to_owned() }).await
+    send(by, run, WriteAction::FreeCall { run, step, number: call.number, reason: "unpaid".to_owned() }).await
 }

@@ -21,19 +21,19 @@ use crate::store::Fatal;
 
 /// Finds only the effects of the action's own step and tool.
 pub(crate) fn earlier_effects(ledger: &Ledger<'_>, waivers: &Waivers, action: &Action) -> Result<Earlier, Fatal> {
-    let (facts, step) = (ledger.facts, action.row.made_in as StepIndex);
+    let (facts, step) = (ledger.facts, action.row.executed_in as StepIndex);
     let queue = BTreeSet::from_iter(ledger.queue(step));
     let takeovers = Takeover::all(facts, step)?;
     let by_action = takeovers::by_action(&takeovers);
     let completed = |number| by_action.get(&number).map(|takeover| takeover.of_action(number));
     // An earlier release has asked about the action's own completion.
-    let answered = Waiver::PassedOver { step: action.row.made_in, attempt: facts.head.steps[step].history.len() };
+    let answered = Waiver::PassedOver { step: action.row.executed_in, attempt: facts.head.steps[step].history.len() };
     let mut effects = Vec::from_iter(completed(action.number).filter(|_| waivers.get(&answered).is_none()));
     for number in (1..=ledger.plan.last).filter(|number| !queue.contains(number)) {
         let row = ActionRow::of(facts, number)?;
         let effect = earlier::of_action(number, &EffectState::of(facts, &row)?, completed(number));
         if effect.is_some()
-            && row.made_in == action.row.made_in
+            && row.executed_in == action.row.executed_in
             && Action::of(facts, number)?.call.tool == action.call.tool
         {
             effects.extend(effect);

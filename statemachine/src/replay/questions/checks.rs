@@ -19,10 +19,10 @@ pub(crate) fn before_answer(
         Answer::Reject | Answer::Complete | Answer::Fail => vec![Some(Check::Assignee)],
         Answer::Return => {
             let four_eyes = asks(QuestionKind::Limit).then_some(Check::FourEyes);
-            let protection = asks(QuestionKind::Announcement).then_some(Check::Protection);
+            let protection = asks(QuestionKind::IntentRecord).then_some(Check::Protection);
             vec![Some(Check::Assignee), owner, four_eyes, protection]
         }
-        Answer::ReturnSeveral if asks(QuestionKind::Limit) || asks(QuestionKind::Announcement) => return None,
+        Answer::ReturnSeveral if asks(QuestionKind::Limit) || asks(QuestionKind::IntentRecord) => return None,
         Answer::ReturnSeveral | Answer::Confirm => vec![Some(Check::Manager)],
         Answer::Skip if is_item => vec![Some(Check::Assignee), owner, Some(Check::FourEyes), Some(Check::Protection)],
         Answer::Skip | Answer::Happened | Answer::NotHappened | Answer::Again | Answer::Free => {
@@ -30,7 +30,7 @@ pub(crate) fn before_answer(
             vec![Some(Check::Manager), Some(Check::Protection), is_second_effect.then_some(Check::TwoIfSecondPerson)]
         }
         Answer::Reassign => vec![Some(Check::ManagerOrOnlyAssignee)],
-        Answer::MadeByHand | Answer::LeaveOut | Answer::Correct => return None,
+        Answer::ExecutedByHand | Answer::LeaveOut | Answer::Correct => return None,
     };
     Some(checks.into_iter().flatten().collect())
 }

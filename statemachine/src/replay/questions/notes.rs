@@ -79,7 +79,7 @@ pub(crate) fn stopped_call(
 ) -> Vec<String> {
     let name = |cause: &StopCause| match cause {
         StopCause::Limit { name, .. } => format!("the limit {name}"),
-        StopCause::Announcement { .. } => "a possible call of another cluster".to_owned(),
+        StopCause::IntentRecord { .. } => "a possible call of another cluster".to_owned(),
     };
     let names = Vec::from_iter(causes.iter().map(name).collect::<BTreeSet<_>>()).join(" and ");
     let mut lines = vec![match action {
@@ -88,7 +88,7 @@ pub(crate) fn stopped_call(
     }];
     lines.extend(causes.iter().map(|cause| match cause {
         StopCause::Limit { name, breach, .. } => breach_text(name, breach),
-        StopCause::Announcement { at, once_for, .. } => {
+        StopCause::IntentRecord { at, once_for, .. } => {
             let what = once_for.as_ref().map(|name| format!("a call with the same value of the limit {name}"));
             format!(
                 "Another cluster, such as this one before a restore, was about to make {}{}. Check in the other system whether it \

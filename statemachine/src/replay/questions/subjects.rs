@@ -43,7 +43,7 @@ pub(crate) fn escalate(change: &mut Change, step: StepIndex, note: String) -> Re
 fn subject(waiver: &Waiver) -> Option<String> {
     match waiver {
         Waiver::Limit { name, key } => Some(format!("limit {name} {key}")),
-        Waiver::Announcement { name, number } => Some(format!("announced {name} {number}")),
+        Waiver::IntentRecord { name, number } => Some(format!("announced {name} {number}")),
         Waiver::Schema { tool, schema, .. } => Some(format!("schema {tool} {schema}")),
         Waiver::PassedOver { step, attempt } => Some(format!("completed {step} {attempt}")),
         Waiver::Expiry { .. }
@@ -61,7 +61,7 @@ fn waiver(subject: &str, position: u32, step: &StepHead) -> Option<Waiver> {
     let name = first.to_owned();
     match kind {
         "limit" => Some(Waiver::Limit { name, key: second.to_owned() }),
-        "announced" => Some(Waiver::Announcement { name, number: second.parse().ok()? }),
+        "announced" => Some(Waiver::IntentRecord { name, number: second.parse().ok()? }),
         "schema" => {
             Some(Waiver::Schema { step: position, attempt: step.history.len(), tool: name, schema: second.to_owned() })
         }
@@ -86,8 +86,8 @@ pub(crate) fn question(facts: Facts<'_>, step: StepIndex, note: &str) -> Result<
                 stopped.causes.push(StopCause::Limit { name, breach: Breach::NotStored {}, allowed_by: None });
                 stopped.key = key;
             }
-            (Some(Waiver::Announcement { name, number }), Question::StoppedCall(stopped)) => {
-                stopped.causes.push(StopCause::Announcement { name, number, at: None, once_for: None });
+            (Some(Waiver::IntentRecord { name, number }), Question::StoppedCall(stopped)) => {
+                stopped.causes.push(StopCause::IntentRecord { name, number, at: None, once_for: None });
             }
             (Some(Waiver::Schema { schema: asked, .. }), Question::ChangedTool { schema, .. }) => *schema = asked,
             _ => {}
@@ -96,9 +96,9 @@ pub(crate) fn question(facts: Facts<'_>, step: StepIndex, note: &str) -> Result<
     Ok(question)
 }
 
-/// Records the waivers before a person returns the step. Only limits and announcements record her.
+/// Records the waivers before a person returns the step. Only limits and intent records record her.
 pub(crate) fn grant(change: &mut Change, waivers: &[Waiver], person: &str) -> Result<(), Fatal> {
-    let is_recorded = |waiver: &&Waiver| matches!(waiver, Waiver::Limit { .. } | Waiver::Announcement { .. });
+    let is_recorded = |waiver: &&Waiver| matches!(waiver, Waiver::Limit { .. } | Waiver::IntentRecord { .. });
     let subjects: Vec<_> = waivers.iter().filter(is_recorded).filter_map(subject).collect();
     if !subjects.is_empty() {
         let mut plan = Plan::of(Facts::of(change))?;

@@ -89,7 +89,7 @@ impl AmendableApproval {
 
     fn rule_of_tier<'a>(&self, facts: Facts<'_>, rules: &'a ToolRules, action: &Action) -> Option<&'a ActionRule> {
         let steps = &facts.process.steps;
-        let rule = rules.rule(&steps[action.row.made_in as StepIndex].id, &action.call.tool)?.action()?;
+        let rule = rules.rule(&steps[action.row.executed_in as StepIndex].id, &action.call.tool)?.action()?;
         rule.tier(&steps[self.approval].id).map(|_| rule)
     }
 
@@ -135,9 +135,10 @@ impl AmendableApproval {
             list.actions.retain(|(number, _)| !left_out.contains(number));
         }
         // The run could end as `paid` without a payment.
-        for made_in in actions.iter().map(|action| action.row.made_in as StepIndex).collect::<BTreeSet<_>>() {
-            let id = &facts.process.steps[made_in].id;
-            if self.plan.queue(facts, made_in).is_empty() && !completion::required_tools(&self.rules, id).is_empty() {
+        for executed_in in actions.iter().map(|action| action.row.executed_in as StepIndex).collect::<BTreeSet<_>>() {
+            let id = &facts.process.steps[executed_in].id;
+            if self.plan.queue(facts, executed_in).is_empty() && !completion::required_tools(&self.rules, id).is_empty()
+            {
                 return Err(invalid(format!("The step {id} needs at least one of its actions. Keep one, or reject.")));
             }
         }
@@ -165,7 +166,7 @@ impl AmendableApproval {
     ) -> Result<(), CommandError> {
         let facts = Facts::of(change);
         let mut actions = self.with_dependants(facts, &[number])?;
-        let made_in = actions[0].row.made_in as StepIndex;
+        let executed_in = actions[0].row.executed_in as StepIndex;
         let correction = self.change_argument(facts, &mut actions[0], pointer, typed)?;
         let mut taken: BTreeSet<_> = self.plan.fixed_for(facts, |_| true).into_iter().collect();
         let mut numbers = BTreeMap::new();
@@ -175,7 +176,8 @@ impl AmendableApproval {
             references::renumber(&mut arguments, &numbers);
             let call = ToolCall { arguments: arguments.as_object().cloned().unwrap_or_default(), ..call };
             self.plan.bytes += codec::encoded_len(&call.arguments) as u64;
-            let mut proposal = Proposal { proposed_in: row.proposed_in, made_in: row.made_in, call, schema, copy: 1 };
+            let mut proposal =
+                Proposal { proposed_in: row.proposed_in, executed_in: row.executed_in, call, schema, copy: 1 };
             let new = proposal.number(change, &mut self.plan, |number| taken.contains(&number))?;
             taken.insert(new);
             numbers.insert(old, new);
@@ -200,7 +202,7 @@ impl AmendableApproval {
             proposal.record(change, number)?;
         }
         voiding.apply(change)?;
-        self.judge(change, made_in)
+        self.judge(change, executed_in)
     }
 
     fn change_argument(
@@ -236,16 +238,16 @@ impl AmendableApproval {
     }
 
     /// Judges the corrected queue like the submission of a proposal. The limits across runs judge each call when it begins.
-    fn judge(&self, change: &Change, made_in: StepIndex) -> Result<(), CommandError> {
+    fn judge(&self, change: &Change, executed_in: StepIndex) -> Result<(), CommandError> {
         let facts = Facts::of(change);
-        if let Some(violation) = judge::judgement(facts, &self.rules, &self.plan, made_in)?.violations.first() {
+        if let Some(violation) = judge::judgement(facts, &self.rules, &self.plan, executed_in)?.violations.first() {
             return Err(invalid(&violation.for_people));
         }
         let is_current =
             |step: &StepIndex| facts.head.steps[*step].is_open() && !facts.process.steps[*step].is_parallel();
         let ahead = following(facts.process, (0..facts.head.steps.len()).filter(is_current), None);
         let is_passed = |id: &&String| facts.process.step_index(id).is_none_or(|step| !ahead.contains(&step));
-        match gates::lacking_at(change, made_in)?.iter().find(is_passed) {
+        match gates::lacking_at(change, executed_in)?.iter().find(is_passed) {
             Some(approval) => Err(invalid(format!(
                 "This value also needs the approval {approval}, which is not on this run's route. Reject, and ask for that value."
             ))),

@@ -25,7 +25,7 @@ pub(crate) fn is_possible(change: &Change, step: StepIndex, number: u32) -> Resu
     Ok(replay::BY_HAND.applies(change.store)?
         && matches!(EffectState::of(ledger.facts, &action.row)?, EffectState::Open)
         && ledger.rule(&rules, step, &action.call.tool).is_some()
-        && Calls::in_change(change, step)?.rows.iter().all(|row| !row.details.is_unsettled))
+        && Calls::in_change(change, step)?.rows.iter().all(|row| !row.details.is_unreconciled))
 }
 
 /// Records that `person` made an action by hand after `question` stopped it. This must be the first event of the change.
@@ -44,7 +44,7 @@ pub(crate) fn record(
     {
         let limits = stopped.causes.iter().filter_map(|cause| match cause {
             StopCause::Limit { name, .. } => Some(name),
-            StopCause::Announcement { .. } => None,
+            StopCause::IntentRecord { .. } => None,
         });
         let limits: BTreeSet<_> = limits.cloned().collect();
         rule.stopped_by = (!limits.is_empty()).then(|| Vec::from_iter(limits)).into();

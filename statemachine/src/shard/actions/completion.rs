@@ -53,8 +53,8 @@ pub(crate) fn issues(
 
 fn of_draft(facts: Facts<'_>, rules: &ToolRules, plan: &Plan, draft: &List) -> Result<Vec<String>, Fatal> {
     let mut issues = Vec::new();
-    for made_in in draft.actions.iter().map(|(_, made_in)| *made_in).collect::<BTreeSet<_>>() {
-        let violations = judge::judgement(facts, rules, plan, made_in as StepIndex)?.violations;
+    for executed_in in draft.actions.iter().map(|(_, executed_in)| *executed_in).collect::<BTreeSet<_>>() {
+        let violations = judge::judgement(facts, rules, plan, executed_in as StepIndex)?.violations;
         issues.extend(
             violations.into_iter().map(|violation| format!("{} Withdraw an action{OR_ESCALATE}", violation.text)),
         );
@@ -82,20 +82,22 @@ fn nothing_proposed(facts: Facts<'_>, rules: &ToolRules, plan: &Plan, step: Step
     let next = to.step()?;
     let mut own = rules.actions().filter(|bound| bound.action.proposed_in.contains(&process.steps[step].id));
     let lacking = own.find(|bound| {
-        let Some(made_in) = process.step_index(bound.made_in).filter(|_| bound.rule.effect.required) else {
+        let Some(executed_in) = process.step_index(bound.executed_in).filter(|_| bound.rule.effect.required) else {
             return false;
         };
-        let others = rules.actions().filter(|other| other.made_in == bound.made_in);
+        let others = rules.actions().filter(|other| other.executed_in == bound.executed_in);
         let mut proposers = others.flat_map(|other| &other.action.proposed_in).filter_map(|id| process.step_index(id));
         let later = following(process, [next], None);
         let may_propose =
             |other: StepIndex| other != step && (later.contains(&other) || facts.head.steps[other].is_open());
-        plan.queue(facts, made_in).is_empty() && !proposers.any(may_propose) && is_unavoidable(process, next, made_in)
+        plan.queue(facts, executed_in).is_empty()
+            && !proposers.any(may_propose)
+            && is_unavoidable(process, next, executed_in)
     })?;
     Some(format!(
         "This route leads to {}, but you have proposed nothing for it. Call {}, choose another route{OR_ESCALATE}",
-        lacking.made_in,
-        required_tools(rules, lacking.made_in).join(" or ")
+        lacking.executed_in,
+        required_tools(rules, lacking.executed_in).join(" or ")
     ))
 }
 
@@ -105,8 +107,8 @@ fn is_unavoidable(process: &Process, start: StepIndex, step: StepIndex) -> bool 
     !following(process, [start], Some(step)).iter().any(is_finish)
 }
 
-pub(super) fn required_tools<'a>(rules: &'a ToolRules, made_in: &str) -> Vec<&'a str> {
-    let required = rules.actions().filter(|bound| bound.made_in == made_in && bound.rule.effect.required);
+pub(super) fn required_tools<'a>(rules: &'a ToolRules, executed_in: &str) -> Vec<&'a str> {
+    let required = rules.actions().filter(|bound| bound.executed_in == executed_in && bound.rule.effect.required);
     required.map(|bound| bound.tool).collect()
 }
 

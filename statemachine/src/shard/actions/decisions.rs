@@ -63,7 +63,7 @@ pub(crate) fn correctors(
     for number in plan.fixed_for(facts, |_| true) {
         let Some(values) = round.corrected.remove(&number) else { continue };
         let Action { row, call, .. } = Action::of(facts, number)?;
-        let rule = rules.rule(&facts.process.steps[row.made_in as usize].id, &call.tool).and_then(ToolRule::action);
+        let rule = rules.rule(&facts.process.steps[row.executed_in as usize].id, &call.tool).and_then(ToolRule::action);
         if rule.is_some_and(|rule| rule.tier(approval).is_some()) {
             people.extend(values.into_values().map(|value| value.by));
         }

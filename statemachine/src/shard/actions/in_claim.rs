@@ -37,15 +37,15 @@ pub(crate) fn of_claim(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Re
         propose: proposed.map(|bound| (bound.tool.to_owned(), bound.rule.view())).collect(),
         reads: reads.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect(),
         binds_destinations: true,
-        follows_settlement: !queue.is_empty() && follows_settlement(facts, step)?,
+        follows_reconciliation: !queue.is_empty() && follows_reconciliation(facts, step)?,
         ..StepActions::default()
     };
-    if rules.makes_actions(id) || !queue.is_empty() {
-        let mut make = Vec::new();
+    if rules.executes_actions(id) || !queue.is_empty() {
+        let mut execute = Vec::new();
         for number in ledger.unfinished(step)?.into_iter().filter(|_| !facts.head.test) {
-            make.push(OpenAction { action: number, tool: Action::of(facts, number)?.call.tool });
+            execute.push(OpenAction { action: number, tool: Action::of(facts, number)?.call.tool });
         }
-        view.make = Some(make);
+        view.execute = Some(execute);
     }
     let context = Context::of(facts)?;
     let mut teller = ClaimViewBuilder { facts, rules, context: &context, position, bytes_left: ARGUMENTS_BYTES_MAX };
@@ -56,11 +56,11 @@ pub(crate) fn of_claim(facts: Facts<'_>, rules: &ToolRules, position: u32) -> Re
 }
 
 /// Whether an answer about a call has given the step back to the agents, and not a decision on its work item.
-fn follows_settlement(facts: Facts<'_>, step: StepIndex) -> Result<bool, Fatal> {
+fn follows_reconciliation(facts: Facts<'_>, step: StepIndex) -> Result<bool, Fatal> {
     let Some(returned) = facts.head.steps[step].handoff.returned else { return Ok(false) };
-    let settles =
-        |event: &Event| matches!(event, Event::Tool { event, .. } if matches!(**event, ToolEvent::Settled { .. }));
-    facts.journal.with_row(returned.revision, |row| row.events.iter().any(settles))
+    let reconciles =
+        |event: &Event| matches!(event, Event::Tool { event, .. } if matches!(**event, ToolEvent::Reconciled { .. }));
+    facts.journal.with_row(returned.revision, |row| row.events.iter().any(reconciles))
 }
 
 struct ClaimViewBuilder<'a> {
@@ -123,7 +123,7 @@ impl ClaimViewBuilder<'_> {
         let mut arguments = Value::from(call.arguments);
         // The proposer would copy a mask into its next call.
         if row.proposed_in != self.position {
-            let rule = self.rules.rule(&self.facts.process.steps[row.made_in as StepIndex].id, &call.tool);
+            let rule = self.rules.rule(&self.facts.process.steps[row.executed_in as StepIndex].id, &call.tool);
             let definition = self.context.definition(self.facts.journal, &call.tool)?;
             let secret = secrets::pointers(rule.and_then(ToolRule::action), definition.as_ref(), &arguments);
             secrets::mask(&mut arguments, &secret);

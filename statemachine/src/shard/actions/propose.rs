@@ -38,11 +38,11 @@ pub(crate) fn add(
     let (facts, own) = (Facts::of(change), position(step)?);
     let bound = rules.proposal(&facts.process.steps[step].id, &call.tool);
     let bound = bound.ok_or_else(|| Fatal("a proposal without a rule".to_owned()))?;
-    let Some(made_in) = facts.process.step_index(bound.made_in) else {
-        let advice = format!("This version has no step {} to make the call. Escalate the step.", bound.made_in);
+    let Some(executed_in) = facts.process.step_index(bound.executed_in) else {
+        let advice = format!("This version has no step {} to make the call. Escalate the step.", bound.executed_in);
         return Ok(Err(Objection::Malformed { advice }));
     };
-    let made_in = position(made_in)?;
+    let executed_in = position(executed_in)?;
     let Try { number: try_number, is_program } = in_try.unwrap_or(WHOLE_CLAIM);
     let mut plan = Plan::of(facts)?;
     let round = plan::completions(&facts.head.steps[step]);
@@ -51,7 +51,7 @@ pub(crate) fn add(
     let arguments = Value::from(call.arguments.clone());
     plan.bytes += codec::encoded_len(&call.arguments) as u64;
 
-    let is_earlier = |number| draft.actions.contains(&(number, made_in));
+    let is_earlier = |number| draft.actions.contains(&(number, executed_in));
     if let Some(advice) = too_large(facts, &plan, &draft, call) {
         return Ok(Err(Objection::TooLarge { advice }));
     }
@@ -64,7 +64,7 @@ pub(crate) fn add(
         return Ok(Err(Objection::Require(violations)));
     }
 
-    let mut proposal = Proposal { proposed_in: own, made_in, call: call.clone(), schema, copy: 1 };
+    let mut proposal = Proposal { proposed_in: own, executed_in, call: call.clone(), schema, copy: 1 };
     let stand_ins = StandIns::of(facts, &draft)?;
     let is_taken = |number| is_program && is_earlier(stand_ins.present(number)) && stand_ins.original(number).is_none();
     let proposed = proposal.number(change, &mut plan, is_taken)?;
@@ -81,8 +81,8 @@ pub(crate) fn add(
         }
         proposal.as_before(Facts::of(change), original)?.record(change, original)?;
     }
-    if !draft.actions.contains(&(number, made_in)) {
-        draft.actions.push((number, made_in));
+    if !draft.actions.contains(&(number, executed_in)) {
+        draft.actions.push((number, executed_in));
     }
     stand_ins.note(change, proposed, number)?;
     plan.lists.insert(own, draft);
@@ -94,7 +94,7 @@ pub(crate) fn add(
 /// A call that becomes an action, from an agent or from a correction.
 pub(super) struct Proposal {
     pub(super) proposed_in: u32,
-    pub(super) made_in: u32,
+    pub(super) executed_in: u32,
     pub(super) call: ToolCall,
     pub(super) schema: Option<String>,
     pub(super) copy: u32,
@@ -108,7 +108,7 @@ impl Proposal {
         plan: &mut Plan,
         is_taken: impl Fn(u32) -> bool,
     ) -> Result<u32, Fatal> {
-        let copy = CallCopy::first_free(Facts::of(change), self.made_in, &self.call, is_taken)?;
+        let copy = CallCopy::first_free(Facts::of(change), self.executed_in, &self.call, is_taken)?;
         let number = copy.action.unwrap_or(plan.last + 1);
         plan.last = plan.last.max(number);
         copy.give_to(change, number);
@@ -123,14 +123,14 @@ impl Proposal {
     }
 
     pub(super) fn record(self, change: &mut Change, number: u32) -> Result<(), Fatal> {
-        let Self { proposed_in, made_in, call, schema, copy } = self;
+        let Self { proposed_in, executed_in, call, schema, copy } = self;
         let earlier = ActionRow::find(Facts::of(change), number)?;
         let proposed = change.next_place()?;
-        let id = change.process().steps[made_in as StepIndex].id.clone();
-        change.emit(event(proposed_in, ToolEvent::Proposed { action: number, call, copy, made_in: id, schema }))?;
+        let id = change.process().steps[executed_in as StepIndex].id.clone();
+        change.emit(event(proposed_in, ToolEvent::Proposed { action: number, call, copy, executed_in: id, schema }))?;
         let call = earlier.as_ref().and_then(|row| row.call);
         let is_skipped = earlier.is_some_and(|row| row.is_skipped);
-        ActionRow { proposed_in, made_in, proposed, call, is_skipped }.store(change, number);
+        ActionRow { proposed_in, executed_in, proposed, call, is_skipped }.store(change, number);
         Ok(())
     }
 }

@@ -77,7 +77,8 @@ fn masks_by_unconfirmed_definition(facts: Facts<'_>, shown: &Shown, question: &Q
     let definition = Context::of(facts)?.definition(facts.journal, tool)?;
     for number in &shown.actions {
         let Action { row, call, .. } = Action::of(facts, *number)?;
-        let rule = shown.rules.rule(&facts.process.steps[row.made_in as StepIndex].id, tool).and_then(ToolRule::action);
+        let rule =
+            shown.rules.rule(&facts.process.steps[row.executed_in as StepIndex].id, tool).and_then(ToolRule::action);
         let arguments = Value::from(call.arguments);
         let secrets = |definition| secrets::pointers(rule, definition, &arguments);
         if call.tool == tool && secrets(definition.as_ref()) != secrets(None) {
@@ -167,7 +168,7 @@ pub(super) fn at_present(
             shown.receipts.insert(step.clone(), receipt.clone());
         }
     }
-    let actions = plan.fixed_for(facts, |made_in| later.contains(&made_in));
+    let actions = plan.fixed_for(facts, |executed_in| later.contains(&executed_in));
     Shown { item, actions, rules: shown, limits_tools: !rules.steps.is_empty(), text: None }
 }
 
@@ -226,7 +227,7 @@ fn text(
         } else {
             ""
         };
-        let rule = shown.rules.rule(&facts.process.steps[row.made_in as StepIndex].id, &call.tool);
+        let rule = shown.rules.rule(&facts.process.steps[row.executed_in as StepIndex].id, &call.tool);
         let mut arguments = Value::from(call.arguments);
         let definition = context.definition(facts.journal, &call.tool)?;
         let secret = secrets::pointers(rule.and_then(ToolRule::action), definition.as_ref(), &arguments);

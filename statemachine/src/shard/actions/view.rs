@@ -115,7 +115,7 @@ impl<'a> View<'a> {
         let until = item.and_then(|item| plan.shown.get(&item)).map_or(facts.head.revision, |(_, at)| at.revision);
         let rules = rules::tools(facts.store(), &facts.head.org, &facts.head.process)?;
         let mut takeovers = BTreeMap::new();
-        for (step, _) in facts.process.steps.iter().enumerate().filter(|(_, step)| rules.makes_actions(&step.id)) {
+        for (step, _) in facts.process.steps.iter().enumerate().filter(|(_, step)| rules.executes_actions(&step.id)) {
             let of_step = Takeover::all(facts, step)?;
             takeovers.extend(takeovers::by_action(&of_step).into_iter().map(|(number, it)| (number, it.clone())));
         }
@@ -230,8 +230,8 @@ impl<'a> View<'a> {
         };
         // The rest would show the run's present state, and not what the person saw.
         if let Some(step) = open {
-            let made = self.begun_besides(&shown.actions)?;
-            view.made = self.actions(&made, None, None)?;
+            let executed = self.begun_besides(&shown.actions)?;
+            view.executed = self.actions(&executed, None, None)?;
             view.calls = self.calls(&shown)?;
             view.reasons = self.reasons(Some(&process.steps[step].id))?;
             view.unseen_tools =
@@ -268,7 +268,7 @@ impl<'a> View<'a> {
             actions: self.actions(&shown.actions, Some(&shown), None)?,
             is_question: true,
             calls: if is_open { self.calls(&shown)? } else { Vec::new() },
-            made: self.actions(&earlier, None, None)?,
+            executed: self.actions(&earlier, None, None)?,
             ..Actions::default()
         };
         Ok((shown.actions.len(), view))
@@ -276,7 +276,7 @@ impl<'a> View<'a> {
 
     /// Whether the step would ask a person again before the call of this action.
     fn is_expired(&self, action: &Action) -> Result<bool, Fatal> {
-        let step = action.row.made_in as StepIndex;
+        let step = action.row.executed_in as StepIndex;
         let state = &self.facts.head.steps[step];
         if !state.is_open() || state.state == Some(StepState::Blocked) {
             return Ok(false);
@@ -285,7 +285,7 @@ impl<'a> View<'a> {
         Ok(validities.iter().any(|validity| validity.is_over(self.at)))
     }
 
-    /// Returns the begun actions other than these, including those that a person may have made by hand.
+    /// Returns the begun actions other than these, including those that a person may have executed by hand.
     fn begun_besides(&self, numbers: &[u32]) -> Result<Vec<u32>, Fatal> {
         let known: BTreeSet<_> = numbers.iter().collect();
         let mut begun = Vec::new();
@@ -324,10 +324,11 @@ impl<'a> View<'a> {
             let action = Action::of(facts, *number)?;
             let correctable = amendable.as_ref().map_or_default(|item| item.correctable(facts, &action));
             let Action { row, call, .. } = &action;
-            let [proposed_in, made_in] = [row.proposed_in, row.made_in].map(|it| &facts.process.steps[it as usize].id);
+            let [proposed_in, executed_in] =
+                [row.proposed_in, row.executed_in].map(|it| &facts.process.steps[it as usize].id);
             let state = EffectState::of(facts, row)?;
             let takeover = self.takeovers.get(number).filter(|_| matches!(state, EffectState::Open)).cloned();
-            let is_passed = facts.head.steps[row.made_in as usize].state == Some(StepState::Done);
+            let is_passed = facts.head.steps[row.executed_in as usize].state == Some(StepState::Done);
             let name = match state {
                 EffectState::Open if self.round.left_out.contains(number) && !fixed.contains(number) => "left_out",
                 EffectState::Open if facts.head.ended.is_some() => "not_made",
@@ -340,7 +341,7 @@ impl<'a> View<'a> {
                 | EffectState::Done(_)
                 | EffectState::Skipped => state.name(),
             };
-            let rule = shown.map_or(&self.rules, |shown| &shown.rules).rule(made_in, &call.tool);
+            let rule = shown.map_or(&self.rules, |shown| &shown.rules).rule(executed_in, &call.tool);
             let rule = rule.and_then(ToolRule::action);
             let call = self.call(action.call, rule);
             let arguments = Value::from(call.arguments.clone());
@@ -348,7 +349,7 @@ impl<'a> View<'a> {
                 action: *number,
                 state: name.to_owned(),
                 proposed_in: proposed_in.clone(),
-                made_in: made_in.clone(),
+                executed_in: executed_in.clone(),
                 names: rule.map(|rule| self.names.of_call(facts, rule, &arguments)).transpose()?.unwrap_or_default(),
                 needs: references::needed(&arguments).into_iter().collect(),
                 correctable,
@@ -407,10 +408,10 @@ impl<'a> View<'a> {
         let facts = drafts.next().map_or(self.facts, |step| self.facts.with_work(*step as StepIndex, &nothing));
         let lists = self.ledger.plan.fixed(facts);
         let steps: BTreeSet<_> =
-            lists.iter().flat_map(|(_, list)| &list.actions).map(|(_, made_in)| *made_in).collect();
+            lists.iter().flat_map(|(_, list)| &list.actions).map(|(_, executed_in)| *executed_in).collect();
         let mut all = Vec::new();
-        for made_in in steps.into_iter().filter(|_| self.bytes_left.is_some()) {
-            for reason in judge::judgement(facts, &self.rules, &self.ledger.plan, made_in as StepIndex)?.reasons {
+        for executed_in in steps.into_iter().filter(|_| self.bytes_left.is_some()) {
+            for reason in judge::judgement(facts, &self.rules, &self.ledger.plan, executed_in as StepIndex)?.reasons {
                 if approval.is_none_or(|approval| approval == reason.approval) {
                     all.push(reason);
                 }

@@ -212,14 +212,14 @@ impl RecordedClaim {
             ToolEvent::Withdrawn { .. }
             | ToolEvent::Fixed { .. }
             | ToolEvent::Skipped { .. }
-            | ToolEvent::MadeByHand { .. }
+            | ToolEvent::ExecutedByHand { .. }
             | ToolEvent::Shown(_)
             | ToolEvent::Amended(_)
             | ToolEvent::Described { .. }
             | ToolEvent::Explained { .. }
             | ToolEvent::Refused { .. }
             | ToolEvent::Repeated { .. }
-            | ToolEvent::Settled { .. }
+            | ToolEvent::Reconciled { .. }
             | ToolEvent::Omitted { .. }
             | ToolEvent::ReceiptIssued { .. }
             | ToolEvent::Freed { .. }

@@ -75,7 +75,7 @@ pub struct NotAccepted {
 
 /// What a shard would do with a call that may write.
 pub enum TrialCall {
-    Made,
+    Executed,
     /// The agent gets the result of the call with this number. Numbers start at 1.
     Repeated(u32),
     /// The call would be stored as the action with this number.
@@ -182,7 +182,7 @@ impl<'a> Trial<'a> {
             Verdict::Begin(_) => {
                 row.learn(CallNews::Ended(outcome), 0);
                 calls.rows.push(row);
-                TrialCall::Made
+                TrialCall::Executed
             }
             Verdict::Repeat(number) => {
                 if let Some(row) = calls.get_mut(number).filter(|row| row.outcome() == CallOutcome::Done) {
@@ -194,7 +194,7 @@ impl<'a> Trial<'a> {
             Verdict::Finished
             | Verdict::OutOfTurn(_)
             | Verdict::Ask(_)
-            | Verdict::Announced(_)
+            | Verdict::ForeignIntent(_)
             | Verdict::Unprepared(_)
             | Verdict::Wait(..) => return Err(Fatal(format!("a backtest has no past, but got {verdict:?}"))),
         };

@@ -29,8 +29,8 @@ pub(crate) fn of_row(facts: Facts<'_>, row: &JournalRow) -> Result<Option<Amendm
 fn add_proposal(facts: Facts<'_>, item: u32, action: u32, correction: &mut Correction) -> Result<(), Fatal> {
     let Action { row, call, .. } = Action::of(facts, action)?;
     let shown = Plan::of(facts)?.shown(facts.journal, item)?;
-    let made_in = &facts.process.steps[row.made_in as StepIndex].id;
-    let rule = shown.as_ref().and_then(|shown| shown.rules.rule(made_in, &call.tool)?.action());
+    let executed_in = &facts.process.steps[row.executed_in as StepIndex].id;
+    let rule = shown.as_ref().and_then(|shown| shown.rules.rule(executed_in, &call.tool)?.action());
     correction.arguments = Some(call.arguments);
     correction.correctable = Some(rule.iter().flat_map(|rule| &rule.correctable).cloned().collect());
     Ok(())

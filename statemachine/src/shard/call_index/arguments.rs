@@ -66,7 +66,7 @@ fn call_in(event: &Event) -> Option<(&ToolCall, &ToolEvent)> {
     if let Event::Tool { event, .. } = event
         && let ToolEvent::Proposed { call, .. }
         | ToolEvent::Begun { call, .. }
-        | ToolEvent::MadeByHand { call, .. }
+        | ToolEvent::ExecutedByHand { call, .. }
         | ToolEvent::Refused { call, .. }
         | ToolEvent::Read { call, .. } = &**event
     {
@@ -85,7 +85,7 @@ fn secret_pointers(change: &Change, rules: &ToolRules, tool: &str, arguments: &V
     Ok(own.into_iter().flat_map(|rule| secrets::pointers(rule, definition.as_ref(), arguments)).collect())
 }
 
-/// Replaces the provisional secrets of a held call by its real ones.
+/// Replaces the provisional secrets of a pending call by its real ones.
 fn settle_pending_call(change: &Change, rules: &ToolRules, tool: &str, writes: &mut WriteBatch) -> Result<(), Fatal> {
     let key = Key::CallSecrets { run: change.head.run, revision: 1 };
     let stored = read::row::<SecretsRow>(change.store, &key)?;

@@ -14,7 +14,7 @@ use quorate_proto::views::{AuditEntry, CallConsent, RecordedRule};
 use quorate_views::Raw;
 
 use crate::replay;
-use crate::shard::effects::announced;
+use crate::shard::effects::foreign_intent;
 use crate::shard::effects::plan::Plan;
 use crate::shard::effects::waivers::{StoredAnswer, Waivers};
 use crate::shard::people::four_eyes;
@@ -50,7 +50,7 @@ impl Consents {
         let has_consents = replay::CONSENTS.applies(change.store)?;
         let mut all = approvals(change, step, rule)?;
         // The answers in this cluster have not caused the call of another one.
-        if has_consents && rule.and_then(announced::time).is_none() {
+        if has_consents && rule.and_then(foreign_intent::time).is_none() {
             let waivers = Waivers::of(facts, &Plan::of(facts)?, step as StepIndex)?;
             all.extend(renewals(facts, &waivers, step, rule)?);
             all.extend(answers(facts, &waivers, step, rule));
@@ -108,7 +108,7 @@ fn answers(facts: Facts<'_>, waivers: &Waivers, step: u32, rule: Option<&Recorde
     let mut found = Vec::new();
     for (stored, granted) in waivers.answers().filter(|(stored, _)| stored.step == step) {
         let is_about_call = stored.action.map_or(stored.attempt == attempt, |own| Some(u64::from(own)) == action);
-        let ends_action = matches!(stored.answer, Answer::Skip | Answer::MadeByHand | Answer::Complete);
+        let ends_action = matches!(stored.answer, Answer::Skip | Answer::ExecutedByHand | Answer::Complete);
         // Only the last renewal counts, and `renewals` has that.
         let is_renewal = stored.question == [QuestionKind::ExpiredApproval];
         if stored.is_by_requester || (is_about_call && !ends_action && !is_renewal) {
@@ -137,12 +137,12 @@ fn approvals(change: &Change, step: u32, rule: Option<&RecordedRule>) -> Result<
         let gate = change.gates()?.get(&facts.process.steps[step as StepIndex].id);
         ids.extend(gate.into_iter().flatten().flat_map(Need::ids));
     }
-    let announced_at = rule.and_then(announced::time);
+    let foreign_intent_at = rule.and_then(foreign_intent::time);
     let mut found = Vec::new();
     for (id, approval) in ids.into_iter().filter_map(|id| Some((id, facts.process.step_index(id)?))) {
         if let Some(given) = facts.head.steps[approval].current
             && facts.counts(approval)?
-            && !announced_at.map_or(Ok(false), |at| announced::is_given_after(facts, approval, at))?
+            && !foreign_intent_at.map_or(Ok(false), |at| foreign_intent::is_given_after(facts, approval, at))?
             && let Some(by) = four_eyes::actor(facts.journal, given.at)?
         {
             let at = facts.journal.with_row(given.at.revision, |row| row.at)?;

@@ -48,9 +48,9 @@ pub(crate) struct NewEntry<'a> {
 pub(super) fn call_number(event: &ToolEvent) -> Option<u32> {
     match event {
         ToolEvent::Begun { number, .. }
-        | ToolEvent::MadeByHand { number, .. }
+        | ToolEvent::ExecutedByHand { number, .. }
         | ToolEvent::Ended { number, .. }
-        | ToolEvent::Settled { number, .. }
+        | ToolEvent::Reconciled { number, .. }
         | ToolEvent::Freed { number, .. } => Some(*number),
         ToolEvent::Refused { .. }
         | ToolEvent::Read { .. }
@@ -94,8 +94,9 @@ impl NewEntry<'_> {
         };
         self.add_details(head, &mut entry);
         writes.put(&Key::CallEntry { run: head.run, revision: self.revision }, codec::encode(&entry.into_object()));
-        if matches!(self.event, ToolEvent::Begun { .. } | ToolEvent::MadeByHand { .. } | ToolEvent::Refused { .. }) {
-            let agent = self.call.filter(|call| call.is_announced()).map_or(self.by, |call| &call.by);
+        if matches!(self.event, ToolEvent::Begun { .. } | ToolEvent::ExecutedByHand { .. } | ToolEvent::Refused { .. })
+        {
+            let agent = self.call.filter(|call| call.is_foreign_intent()).map_or(self.by, |call| &call.by);
             let mut facets = vec![
                 CallFacet::Process(head.process.clone()),
                 CallFacet::Tool(tool.clone()),
@@ -111,24 +112,28 @@ impl NewEntry<'_> {
     }
 
     fn add_details(&self, head: &Head, entry: &mut AuditEntry) {
-        let what = if let ToolEvent::Begun { rule, .. } | ToolEvent::MadeByHand { rule, .. } = self.event {
+        let what = if let ToolEvent::Begun { rule, .. } | ToolEvent::ExecutedByHand { rule, .. } = self.event {
             entry.rule = Raw::stored(rule.as_ref());
             let rule = entry.rule.get().unwrap_or_default();
             entry.action = rule.action;
-            entry.announced_at = rule.announced_at;
+            entry.foreign_intent_at = rule.foreign_intent_at;
             entry.requester = Some(head.started_by.clone());
             self.consents.add_to(entry);
-            if matches!(self.event, ToolEvent::Begun { .. }) { AuditAct::CallBegun } else { AuditAct::CallMadeByHand }
+            if matches!(self.event, ToolEvent::Begun { .. }) {
+                AuditAct::CallBegun
+            } else {
+                AuditAct::CallExecutedByHand
+            }
         } else if let ToolEvent::Refused { .. } = self.event {
             entry.requester = Some(head.started_by.clone());
             AuditAct::CallRefused
         } else if let ToolEvent::Ended { result, .. } = self.event {
             entry.outcome = Raw::new(result.outcome);
             AuditAct::CallEnded
-        } else if let ToolEvent::Settled { settlement, needs_second_person, .. } = self.event {
-            entry.answer = Raw::new(settlement.answer);
+        } else if let ToolEvent::Reconciled { reconciliation, needs_second_person, .. } = self.event {
+            entry.answer = Raw::new(reconciliation.answer);
             entry.needs_second_person = Some(*needs_second_person);
-            AuditAct::CallSettled
+            AuditAct::CallReconciled
         } else {
             AuditAct::CallFreed
         };
@@ -177,7 +182,7 @@ pub(crate) fn add_fields(
         fields.set(name, value);
     }
     let mut content = AuditEntry::default();
-    if let ToolEvent::Begun { .. } | ToolEvent::MadeByHand { .. } | ToolEvent::Refused { .. } = event {
+    if let ToolEvent::Begun { .. } | ToolEvent::ExecutedByHand { .. } | ToolEvent::Refused { .. } = event {
         let CallEvent { arguments, hashed, result, reason, .. } = timeline::call_event(event.clone());
         let hashed = Some(hashed).filter(|hashed| !hashed.is_empty());
         content = AuditEntry { arguments: arguments.into(), hashed: hashed.into(), result, reason, ..content };

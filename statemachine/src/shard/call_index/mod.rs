@@ -53,11 +53,11 @@ pub(crate) fn update(
     let mut of_step = stored.iter().filter(|calls| calls.position == step);
     let call = entries::call_number(event).and_then(|number| of_step.find_map(|calls| calls.get(number)));
     let is_by_person =
-        matches!(event, ToolEvent::Settled { .. } | ToolEvent::Freed { .. } | ToolEvent::MadeByHand { .. });
+        matches!(event, ToolEvent::Reconciled { .. } | ToolEvent::Freed { .. } | ToolEvent::ExecutedByHand { .. });
     if call.is_some_and(|call| call.details.kind == CallKind::Read) && !is_by_person {
         return Ok(false);
     }
-    let consents = if let ToolEvent::Begun { rule, .. } | ToolEvent::MadeByHand { rule, .. } = event {
+    let consents = if let ToolEvent::Begun { rule, .. } | ToolEvent::ExecutedByHand { rule, .. } = event {
         Consents::of(change, step, rule.as_ref().map(RecordedRule::read_lenient).as_ref())?
     } else {
         Consents::default()

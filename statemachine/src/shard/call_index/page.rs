@@ -124,17 +124,20 @@ fn show(store: &dyn Read, CallKey { run, revision, .. }: CallKey) -> Result<Obje
     let journal = Journal::new(store, run);
     let mut fields = Object::new();
     entries::add_fields(store, run, revision, &journal.row(revision)?, &mut fields)?;
-    let AuditEntry { by, announced_at, .. } = AuditEntry::read_lenient(&fields);
+    let AuditEntry { by, foreign_intent_at, .. } = AuditEntry::read_lenient(&fields);
     for name in [AuditEntry::WHAT, AuditEntry::RULE, AuditEntry::BY] {
         fields.remove(name);
     }
     let result = standing.recorded.map(|recorded| results::result(&journal, recorded)).transpose()?;
     let listed = CallListFields {
-        // The agent that has met an announcement has not made that call.
-        agent: if announced_at.is_present() { Some(SERVER.to_owned()) } else { by },
+        // The agent that has met an intent record has not made that call.
+        agent: if foreign_intent_at.is_present() { Some(SERVER.to_owned()) } else { by },
         outcome: standing.outcome.as_str().to_owned(),
         result: result.map(|result| results::shortened(result).text),
-        settled_by: standing.settled.map(|settled| journal.with_row(settled, |row| row.by.clone())).transpose()?,
+        reconciled_by: standing
+            .reconciled
+            .map(|reconciled| journal.with_row(reconciled, |row| row.by.clone()))
+            .transpose()?,
         display: None,
     };
     listed.write_fields(&mut fields);

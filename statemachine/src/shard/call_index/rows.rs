@@ -31,21 +31,23 @@ pub(super) struct Standing {
     /// The revision with its result.
     pub(super) recorded: Option<u64>,
     /// The revision in which a person has decided its outcome.
-    pub(super) settled: Option<u64>,
+    pub(super) reconciled: Option<u64>,
 }
 
 impl Standing {
-    pub(super) const REFUSED: Self = Self { outcome: KnownOutcome::Refused, recorded: None, settled: None };
+    pub(super) const REFUSED: Self = Self { outcome: KnownOutcome::Refused, recorded: None, reconciled: None };
 
     pub(super) fn of(call: &CallRow, step: &StepHead) -> Self {
         let outcome = match call.state() {
             CallState::Unknown if call.is_running(step) => KnownOutcome::Running,
             CallState::Unknown => KnownOutcome::Unknown,
-            CallState::Done | CallState::Happened | CallState::WrittenOff | CallState::MadeByHand => KnownOutcome::Done,
+            CallState::Done | CallState::Happened | CallState::WrittenOff | CallState::ExecutedByHand => {
+                KnownOutcome::Done
+            }
             CallState::Failed => KnownOutcome::Failed,
-            CallState::NotMade | CallState::Denied => KnownOutcome::NotMade,
+            CallState::NotExecuted | CallState::Denied => KnownOutcome::NotExecuted,
         };
-        Self { outcome, recorded: call.recorded(), settled: call.settled_in() }
+        Self { outcome, recorded: call.recorded(), reconciled: call.reconciled_in() }
     }
 }
 

@@ -5,7 +5,7 @@ use quorate_proto::shard::Token;
 use quorate_proto::{Code, Refusal, Reply};
 
 use super::tool_calls::{REVISIONS_MAX, RequestedCall, call_refused, check_none_runs, check_not_held, refuse_call};
-use super::{Call, CommandResult, admission};
+use super::{CommandResult, WriteCall, admission};
 use crate::shard::actions::propose;
 use crate::shard::effects::calls::Calls;
 use crate::shard::effects::candidate::Candidate;
@@ -13,7 +13,7 @@ use crate::shard::effects::effect::EffectState;
 use crate::shard::run::change::Change;
 use crate::shard::run::facts::Facts;
 
-pub(super) fn propose(call: &Call, mut change: Change, token: &Token, asked: RequestedCall) -> CommandResult {
+pub(super) fn propose(call: &WriteCall, mut change: Change, token: &Token, asked: RequestedCall) -> CommandResult {
     check_size(&change)?;
     let rules = &call.rules(&change.head.process)?.controls.tools;
     match propose::add(&mut change, rules, token.step as usize, &asked.call, asked.in_try, asked.schema.clone())? {
@@ -29,7 +29,7 @@ pub(super) fn propose(call: &Call, mut change: Change, token: &Token, asked: Req
     }
 }
 
-pub(super) fn withdraw(call: &Call, token: &Token, action: Option<u32>) -> CommandResult {
+pub(super) fn withdraw(call: &WriteCall, token: &Token, action: Option<u32>) -> CommandResult {
     let (mut change, _) = call.open_token(token)?;
     check_size(&change)?;
     if !propose::withdraw(&mut change, token.step, action)? {
@@ -48,7 +48,7 @@ fn check_size(change: &Change) -> Result<(), Refusal> {
 }
 
 pub(super) fn begin(
-    call: &Call,
+    call: &WriteCall,
     token: &Token,
     action: u32,
     schema: Option<&str>,

@@ -9,7 +9,7 @@ use quorate_proto::shard::Token;
 use quorate_proto::tools::ToolRule;
 use quorate_views::texts::DO_NOT_CALL;
 
-use super::{Call, CommandResult, give_back, paused, tool_calls};
+use super::{CommandResult, WriteCall, give_back, paused, tool_calls};
 use crate::replay;
 use crate::shard::catch_up::catch_up;
 use crate::shard::effects::admit::{Verdict, admit};
@@ -48,7 +48,7 @@ pub(super) fn request<'a>(change: &Change, token: &Token, clearance: &'a Clearan
 
 /// `description` follows the event of the call, if the run lacks the tool's definition.
 pub(super) fn execute(
-    call: &Call,
+    call: &WriteCall,
     mut change: Change,
     token: &Token,
     candidate: Candidate<'_>,
@@ -82,7 +82,7 @@ pub(super) fn execute(
             tool_calls::refuse_call(&change, token, new.call, description, &objection)
         }
         Verdict::Ask(question) => escalate(call, change, token, question),
-        Verdict::Announced(foreign) => {
+        Verdict::ForeignIntent(foreign) => {
             let question = foreign.record(&mut change, new)?;
             escalate(call, change, token, question)
         }
@@ -94,7 +94,7 @@ pub(super) fn execute(
 }
 
 fn begin(
-    call: &Call,
+    call: &WriteCall,
     mut change: Change,
     mut new: NewCall,
     mut allowed_by: Vec<String>,
@@ -121,14 +121,14 @@ fn begin(
     call.finish(change, Reply::CallBegun { number, key })
 }
 
-fn escalate(call: &Call, mut change: Change, token: &Token, question: Question) -> CommandResult {
+fn escalate(call: &WriteCall, mut change: Change, token: &Token, question: Question) -> CommandResult {
     ask(&mut change, token.step as usize, question)?;
     catch_up(&mut change)?;
     call.finish(change, Reply::CallEnded { is_escalated: true })
 }
 
 /// Ends the claim and pauses the step, as if its holder had given it back. So operators see a step that waits for long.
-fn wait(call: &Call, change: &Change, token: &Token, reason: String, pause: Option<Span>) -> CommandResult {
+fn wait(call: &WriteCall, change: &Change, token: &Token, reason: String, pause: Option<Span>) -> CommandResult {
     let earlier = give_backs::of_step(call.store, &change.head, token.step)?.1.count;
     let has_stores = replay::STORES.applies(call.store)?;
     let doublings = earlier.min(if has_stores { DOUBLINGS_MAX } else { EARLIER_DOUBLINGS_MAX });

@@ -3,20 +3,20 @@
 use quorate_proto::question::{Question, StopCause};
 use quorate_proto::{CallerKind, RunId};
 
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::shard::effects::calls::CallRow;
 use crate::shard::questions::ask;
 use crate::shard::run::advance::end;
 use crate::shard::run::change::Change;
 use crate::shard::run::facts::Facts;
-use crate::shard::tools::unsettled;
+use crate::shard::tools::unreconciled;
 use crate::shard::{refuse, restored};
 use crate::store::Fatal;
 use crate::{replay, rights};
 
 /// Cancels a run. Operators and owners may do this (OPERATOR). Where the bindings allow it, so may the requester (RUN-COMMENT), and
-/// the agent or the gateway of a held call (GATEWAY).
-pub(super) fn execute(call: &Call, run: RunId, reason: &str) -> CommandResult {
+/// the agent or the gateway of a pending call (GATEWAY).
+pub(super) fn execute(call: &WriteCall, run: RunId, reason: &str) -> CommandResult {
     let mut change = call.open(run)?;
     let caller = call.caller();
     let allowed = &call.rules(&change.head.process)?.controls.withdraw_at;
@@ -41,7 +41,7 @@ pub(super) fn execute(call: &Call, run: RunId, reason: &str) -> CommandResult {
     call.catch_up_and_finish(change)
 }
 
-fn holds_call(call: &Call, change: &Change) -> Result<bool, Fatal> {
+fn holds_call(call: &WriteCall, change: &Change) -> Result<bool, Fatal> {
     let head = &change.head;
     Ok(head.initiator.is_none()
         && rights::is_gateway_or_its_starter(call.caller(), &head.started_by, &call.rules(&head.process)?.access)
@@ -57,7 +57,7 @@ fn may_have_effect(change: &Change) -> Result<bool, Fatal> {
             return Ok(true);
         }
     }
-    let calls = unsettled::calls_of_run(change.store, &change.head)?;
+    let calls = unreconciled::calls_of_run(change.store, &change.head)?;
     Ok(calls.iter().any(|of_step| of_step.offset > 0 || of_step.rows.iter().any(CallRow::counts))
         || !restored::doubts(change.store, change.head.run)?.steps.is_empty())
 }

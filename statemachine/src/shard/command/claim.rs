@@ -3,7 +3,7 @@
 use agentprocess::StepIndex;
 use quorate_proto::{Claim, Grant, Reply, RunId};
 
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::shard::pauses;
 use crate::shard::refuse::{self, CommandError};
 use crate::shard::run::change::Change;
@@ -16,7 +16,7 @@ use crate::shard::tools::{self, receipts};
 use crate::store::Fatal;
 
 /// Gives a ready agent step to the caller for one lease.
-pub(super) fn execute(call: &Call, run: RunId, step: &str, key: u32) -> CommandResult {
+pub(super) fn execute(call: &WriteCall, run: RunId, step: &str, key: u32) -> CommandResult {
     let mut change = call.open(run)?;
     let access = &call.rules(&change.head.process)?.access;
     let index = ready_step(&change.head, (change.process(), access), call.caller(), step)?;
@@ -28,7 +28,7 @@ pub(super) fn execute(call: &Call, run: RunId, step: &str, key: u32) -> CommandR
 /// Claims a step only if it has been ready since the revision `seen`. Otherwise, this may be a late copy of a claim that a leader has
 /// refused without a log entry.
 pub(super) fn execute_if_ready(
-    call: &Call,
+    call: &WriteCall,
     (run, step): (RunId, &str),
     key: u32,
     seen: u64,
@@ -54,7 +54,7 @@ pub(super) fn execute_if_ready(
     Ok((writes, reply))
 }
 
-pub(super) fn grant(call: &Call, change: &mut Change, step: StepIndex, key: u32) -> Result<Claim, CommandError> {
+pub(super) fn grant(call: &WriteCall, change: &mut Change, step: StepIndex, key: u32) -> Result<Claim, CommandError> {
     if let Some(lack) = tools::lack_of_agent(call.caller(), &call.rules(&change.head.process)?.controls.tools) {
         return Err(refuse::forbidden(lack).into());
     }

@@ -4,7 +4,7 @@ use quorate_proto::comment::{COMMENTS_PER_RUN_MAX, Comment, Question};
 use quorate_proto::views::NoticeDetails;
 use quorate_proto::{Assigned, CallerKind, Reply, RunId};
 
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::rights;
 use crate::shard::access::readers;
 use crate::shard::change::Change;
@@ -17,7 +17,7 @@ use crate::shard::run::notices::Receivers;
 use crate::shard::submission::submit_checks::can_decide;
 
 /// Any comment of a person who was asked is the answer.
-pub(super) fn execute(call: &Call, run: RunId, comment: &Comment) -> CommandResult {
+pub(super) fn execute(call: &WriteCall, run: RunId, comment: &Comment) -> CommandResult {
     let mut change = call.open(run)?;
     let caller = call.caller();
     let takes_part = readers::present(call.store, &change.head)?.iter().any(|who| rights::names(who, caller));
@@ -61,7 +61,7 @@ pub(super) fn execute(call: &Call, run: RunId, comment: &Comment) -> CommandResu
 }
 
 /// A question lets another person read the run, so not everybody may ask.
-fn check_question(call: &Call, change: &Change, question: &Question) -> Result<(), CommandError> {
+fn check_question(call: &WriteCall, change: &Change, question: &Question) -> Result<(), CommandError> {
     let (step, _) = change.head.open_item(question.item).ok_or_else(refuse::item_not_open)?;
     if !is_assignee(call.store, call.caller(), &change.head, step)? && !call.manages(&change.head)? {
         return Err(
@@ -75,7 +75,7 @@ fn check_question(call: &Call, change: &Change, question: &Question) -> Result<(
 }
 
 /// The requester counts by the identity id, because an address can pass to a new employee.
-fn is_caller(call: &Call, change: &Change, person: &Assigned) -> bool {
+fn is_caller(call: &WriteCall, change: &Change, person: &Assigned) -> bool {
     if change.head.initiator.as_ref().is_some_and(|requester| requester.is_same(person)) {
         return call.caller().id == change.head.started_by;
     }

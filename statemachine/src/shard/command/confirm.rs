@@ -5,7 +5,7 @@ use quorate_proto::RunId;
 use quorate_proto::question::{Answer, Question};
 
 use super::return_step::{self, Calling};
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::shard::questions::ask;
 use crate::shard::questions::pending::PendingQuestion;
 use crate::shard::questions::respondent::Respondent;
@@ -18,7 +18,7 @@ use crate::store::Fatal;
 const CONFIRMED: &str = "An owner has confirmed this run after a restore.";
 
 /// The event ends the doubts that need no check. Their steps go back to the agents.
-pub(super) fn execute(call: &Call, run: RunId, note: &str) -> CommandResult {
+pub(super) fn execute(call: &WriteCall, run: RunId, note: &str) -> CommandResult {
     let mut change = call.open(run)?;
     let doubts = restored::doubts(call.store, run)?;
     let rules = call.rules(&change.head.process)?;

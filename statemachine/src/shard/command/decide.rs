@@ -8,7 +8,7 @@ use quorate_proto::shard::{Decide, Decision, Submission};
 use quorate_proto::{Code, Refusal, WorkItemId};
 
 use super::return_step::{self, Calling};
-use super::{Call, CommandResult, work};
+use super::{CommandResult, WriteCall, work};
 use crate::replay;
 use crate::shard::actions::amend::AmendableApproval;
 use crate::shard::actions::{by_hand, skip};
@@ -31,7 +31,7 @@ use crate::shard::submission::accept::{self, SubmittedWork};
 use crate::store::Fatal;
 
 /// Executes a person's decision on an open work item.
-pub(super) fn execute(call: &Call, decide: &Decide) -> CommandResult {
+pub(super) fn execute(call: &WriteCall, decide: &Decide) -> CommandResult {
     let mut change = call.open(decide.run)?;
     let (step, item) = open_item(&change, decide)?;
     let run_data = data::run_data(&change.head, change.process(), &change.journal)?;
@@ -59,8 +59,8 @@ pub(super) fn execute(call: &Call, decide: &Decide) -> CommandResult {
     let by = &call.caller().id;
     let action = pending.question.as_ref().and_then(Question::stopped_action);
     if let Some((action, reference)) = action.zip(reference(&decide.decision, kind))
-        && respondent.ruling(Answer::MadeByHand) == Ruling::Allowed
-        && pending.is_possible(&change, Answer::MadeByHand)?
+        && respondent.ruling(Answer::ExecutedByHand) == Ruling::Allowed
+        && pending.is_possible(&change, Answer::ExecutedByHand)?
     {
         by_hand::record(&mut change, action, by, reference, pending.question.as_ref())?;
         late::count_by_hand(&mut change, step, action)?;
@@ -84,7 +84,7 @@ pub(super) fn execute(call: &Call, decide: &Decide) -> CommandResult {
             let note = format!("Action {action} is skipped. Continue after it.");
             return_step::execute(&mut change, permit, step, by, note, Calling::Anew)?;
         }
-        (Decision::MadeByHand { .. }, _, Some(action)) => {
+        (Decision::ExecutedByHand { .. }, _, Some(action)) => {
             let note = format!("Action {action} was made by hand. Continue after it.");
             return_step::execute(&mut change, permit, step, by, note, Calling::Anew)?;
         }
@@ -138,7 +138,7 @@ fn amendable(change: &Change, step: StepIndex) -> Result<AmendableApproval, Fata
 
 /// The first of two people closes her work item, and the second one gets a new item with the same question.
 fn return_or_ask_again(
-    call: &Call,
+    call: &WriteCall,
     change: &mut Change,
     pending: &PendingQuestion,
     permit: Permit<'_>,
@@ -161,10 +161,10 @@ fn return_or_ask_again(
     return_step::execute(change, permit, step, &caller.id, note.to_owned(), Calling::Anew)
 }
 
-/// The reference of an action that the person has made by hand. A client of the protocol completes the step, and cites a document. Another
-/// route could mean that the action was not made.
+/// The reference of an action that the person has executed by hand. A client of the protocol completes the step, and cites a document. Another
+/// route could mean that the action was not executed.
 fn reference<'a>(decision: &'a Decision, step: &StepKind) -> Option<&'a str> {
-    if let Decision::MadeByHand { reference } = decision {
+    if let Decision::ExecutedByHand { reference } = decision {
         return Some(reference);
     }
     let (Decision::Completed(work), StepKind::Agent(Work { next: Next::One(_), .. })) = (decision, step) else {
@@ -190,7 +190,7 @@ fn open_item(change: &Change, decide: &Decide) -> Result<(StepIndex, ItemHead), 
 /// Completes an escalated step. The work must meet the same requirements (ESC-COMPLETE), but is not checked again. Without
 /// an output, the submitted work is used that the check was unsure about (CHK-CANDIDATE).
 fn complete_escalated(
-    call: &Call,
+    call: &WriteCall,
     change: &mut Change,
     step: StepIndex,
     work: &Work,
@@ -247,7 +247,7 @@ fn decision_name(decision: &Decision) -> &'static str {
         | Decision::LeftOut { .. }
         | Decision::Corrected { .. } => "approved",
         Decision::Rejected { .. } => "rejected",
-        Decision::Returned { .. } | Decision::Skipped { .. } | Decision::MadeByHand { .. } => "returned",
+        Decision::Returned { .. } | Decision::Skipped { .. } | Decision::ExecutedByHand { .. } => "returned",
         Decision::Failed { .. } => "failed",
     }
 }
@@ -260,7 +260,7 @@ fn answer(decision: &Decision) -> Answer {
         Decision::Rejected { .. } => Answer::Reject,
         Decision::Returned { .. } => Answer::Return,
         Decision::Skipped { .. } => Answer::Skip,
-        Decision::MadeByHand { .. } => Answer::MadeByHand,
+        Decision::ExecutedByHand { .. } => Answer::ExecutedByHand,
         Decision::Failed { .. } => Answer::Fail,
         Decision::LeftOut { .. } => Answer::LeaveOut,
         Decision::Corrected { .. } => Answer::Correct,
@@ -275,7 +275,7 @@ fn note(decision: &Decision) -> &str {
         | Decision::Failed { note }
         | Decision::LeftOut { note, .. }
         | Decision::Corrected { note, .. }
-        | Decision::MadeByHand { reference: note } => note,
+        | Decision::ExecutedByHand { reference: note } => note,
         Decision::Approved { note } => note.as_deref().unwrap_or_default(),
         Decision::Completed(_) | Decision::ApprovedAmong { .. } => "",
     }

@@ -7,7 +7,7 @@ use quorate_proto::shard::Token;
 use quorate_proto::{RunId, WorkItemId};
 
 use super::return_step::{self, Calling};
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::shard::questions::pending::PendingQuestion;
 use crate::shard::questions::respondent::Respondent;
 use crate::shard::refuse;
@@ -20,13 +20,13 @@ use crate::shard::steps::repeated_leases;
 use crate::shard::storage::rows::InstalledVersion;
 
 /// Gives the step to the escalation group. The token is stale from now on; `due` stays.
-pub(super) fn execute(call: &Call, token: &Token, note: &str, may_have_members: bool) -> CommandResult {
+pub(super) fn execute(call: &WriteCall, token: &Token, note: &str, may_have_members: bool) -> CommandResult {
     let (change, step) = call.open_token(token)?;
     give_to_people(call, change, step, note, may_have_members)
 }
 
 /// Escalates for an operator, without a token: a ready step, or a claimed one whose lease keeps ending (LEASE-REPEATED).
-pub(super) fn execute_for_operator(call: &Call, (run, step): (RunId, &str), note: &str) -> CommandResult {
+pub(super) fn execute_for_operator(call: &WriteCall, (run, step): (RunId, &str), note: &str) -> CommandResult {
     let change = call.open(run)?;
     if !call.manages(&change.head)? {
         return Err(refuse::forbidden("Only an operator escalates a step without its token.").into());
@@ -51,7 +51,7 @@ pub(super) fn execute_for_operator(call: &Call, (run, step): (RunId, &str), note
 
 /// Returns one of many escalated steps. An operator needs no membership for it, since an operator could also reassign the item, and
 /// such a return accepts no work and releases no call.
-pub(super) fn return_for_operator(call: &Call, item: WorkItemId, note: &str) -> CommandResult {
+pub(super) fn return_for_operator(call: &WriteCall, item: WorkItemId, note: &str) -> CommandResult {
     let mut change = call.open(item.run)?;
     let (step, open) = change.head.open_item(item.number).ok_or_else(refuse::item_not_open)?;
     if open.escalation.is_none() {
@@ -67,7 +67,7 @@ pub(super) fn return_for_operator(call: &Call, item: WorkItemId, note: &str) -> 
 }
 
 fn give_to_people(
-    call: &Call,
+    call: &WriteCall,
     mut change: Change,
     step: StepIndex,
     note: &str,

@@ -5,7 +5,7 @@ use agentprocess::time::Span;
 use quorate_proto::shard::Token;
 use quorate_proto::{Reply, RunId, codec};
 
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::shard::run::event::Event;
 use crate::shard::run::head::{StepState, position};
 use crate::shard::steps::claimable::step_not_found;
@@ -13,7 +13,7 @@ use crate::shard::steps::give_backs::{self, COUNT_MAX};
 use crate::shard::{blocking, refuse, tools};
 
 /// Makes the step ready again. The token is stale from now on; `due` stays.
-pub(super) fn execute(call: &Call, token: &Token, note: Option<&str>, pause: Span) -> CommandResult {
+pub(super) fn execute(call: &WriteCall, token: &Token, note: Option<&str>, pause: Span) -> CommandResult {
     let (mut change, step) = call.open_token(token)?;
     let (key, counts) = give_backs::of_step(call.store, &change.head, token.step)?;
     if counts.count >= COUNT_MAX {
@@ -39,7 +39,7 @@ pub(super) fn execute(call: &Call, token: &Token, note: Option<&str>, pause: Spa
 
 /// Ends a claim for an operator, without a token and without a pause. With `holder`, it ends only a claim of that identity.
 pub(super) fn execute_for_operator(
-    call: &Call,
+    call: &WriteCall,
     (run, step): (RunId, &str),
     holder: Option<&str>,
     reason: &str,

@@ -2,13 +2,13 @@
 
 use quorate_proto::{CallerKind, Reply, RunId};
 
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::shard::refuse;
 use crate::shard::run::change::Change;
 use crate::shard::run::event::Event;
 
 /// Sets or releases the legal hold of a run, which may have ended. Only operators may do this.
-pub(super) fn execute(call: &Call, run: RunId, is_held: bool, reason: &str) -> CommandResult {
+pub(super) fn execute(call: &WriteCall, run: RunId, is_held: bool, reason: &str) -> CommandResult {
     let head = call.find(run)?.ok_or_else(refuse::run_not_found)?;
     call.check_request()?;
     if call.caller().kind != CallerKind::Human || !call.caller().operator {

@@ -12,12 +12,12 @@ mod give_back;
 mod hold;
 mod paused;
 mod reassign;
+mod reconcile_call;
 mod remove_reader;
 mod renew;
 mod report;
 mod return_step;
 mod send_event;
-mod settle_call;
 mod start_run;
 mod stop;
 mod submit;
@@ -31,7 +31,7 @@ use std::cell::OnceCell;
 
 use agentprocess::time::Timestamp;
 use quorate_proto::bindings::RunRules;
-use quorate_proto::shard::{Action, Token, Write, WriteContext};
+use quorate_proto::shard::{Token, Write, WriteAction, WriteContext};
 use quorate_proto::{Attempt, Caller, CallerKind, Capacity, Code, Refusal, Reply, RunId, RunsKey};
 
 use super::catch_up::catch_up;
@@ -53,7 +53,7 @@ use crate::store::{Fatal, Read};
 type CommandResult = Result<(WriteBatch, Reply), CommandError>;
 
 /// A write, and all that it is checked against.
-pub(super) struct Call<'a> {
+pub(super) struct WriteCall<'a> {
     pub(super) store: &'a dyn Read,
     pub(super) definitions: &'a Definitions,
     pub(super) write: &'a Write,
@@ -66,7 +66,7 @@ pub(super) struct Call<'a> {
     pub(super) rules: OnceCell<RunRules>,
 }
 
-impl<'a> Call<'a> {
+impl<'a> WriteCall<'a> {
     fn caller(&self) -> &'a Caller {
         &self.write.caller
     }
@@ -131,7 +131,7 @@ impl<'a> Call<'a> {
         }
         self.check_evaluation(state)?;
         // An agent that has lost the right to its step can still give the step back.
-        if !matches!(self.write.action, Action::GiveBack { .. }) {
+        if !matches!(self.write.action, WriteAction::GiveBack { .. }) {
             let process = change.process();
             rights::work(self.caller(), &process.name, &process.steps[step].id, &self.rules(&process.name)?.access)?;
         }
@@ -153,7 +153,7 @@ impl<'a> Call<'a> {
         let right = access::right(self.store, self.caller(), &head, &self.rules(&head.process)?.access)?;
         // The token is checked next. Earlier releases accept this, and all replicas must agree.
         let gives_back =
-            matches!(self.write.action, Action::GiveBack { .. }) && self.caller().has(quorate_proto::Grant::Key);
+            matches!(self.write.action, WriteAction::GiveBack { .. }) && self.caller().has(quorate_proto::Grant::Key);
         Ok((right.is_ok() || gives_back).then_some(head))
     }
 
@@ -170,7 +170,7 @@ impl<'a> Call<'a> {
         let (run, revision) = (change.head.run, change.head.revision);
         let place = RunsKey { started: change.head.started_at, run };
         let Write { caller, request, action, .. } = self.write;
-        let snapshot = if let Action::Decide(decide) = action { Some(decide.snapshot.clone()) } else { None };
+        let snapshot = if let WriteAction::Decide(decide) = action { Some(decide.snapshot.clone()) } else { None };
         let client = caller.client.clone();
         change.write = Some(WriteInfo { request: request.clone(), reserved: self.reserved, client, snapshot });
         let aliases = four_eyes::new_aliases(&change, self.write)?;
@@ -182,7 +182,9 @@ impl<'a> Call<'a> {
             let person = caller.person.as_ref().unwrap_or(&caller.id);
             search_index::add_person(self.store, (&caller.org, person), place, &mut writes)?;
         }
-        if caller.kind == CallerKind::Human || matches!(action, Action::StartRun { .. } | Action::StartBound(_)) {
+        if caller.kind == CallerKind::Human
+            || matches!(action, WriteAction::StartRun { .. } | WriteAction::StartBound(_))
+        {
             audit::add_to_log(self.store, &caller.org, self.at, (run, revision), &mut writes)?;
         }
         Ok((writes, reply))
@@ -197,28 +199,30 @@ impl<'a> Call<'a> {
 }
 
 /// Executes a write. Returns what to store, and changes nothing itself.
-pub(super) fn execute(call: &Call) -> CommandResult {
+pub(super) fn execute(call: &WriteCall) -> CommandResult {
     rights::change(call.caller())?;
     match &call.write.action {
-        Action::StartRun { run, process, version, inputs, test } => {
+        WriteAction::StartRun { run, process, version, inputs, test } => {
             start_run::execute(call, *run, (process, *version), inputs, *test, None)
         }
-        Action::StartBound(start) => {
+        WriteAction::StartBound(start) => {
             start_run::execute(call, start.run, (&start.process, start.version), &start.inputs, start.test, Some(start))
         }
-        Action::Claim { run, step, key } => claim::execute(call, *run, step, *key),
-        Action::Renew { token, progress, key } => renew::execute(call, token, progress.as_deref(), *key),
-        Action::Submit { token, submission } | Action::SubmitAndTake { token, submission, .. } => {
+        WriteAction::Claim { run, step, key } => claim::execute(call, *run, step, *key),
+        WriteAction::Renew { token, progress, key } => renew::execute(call, token, progress.as_deref(), *key),
+        WriteAction::Submit { token, submission } | WriteAction::SubmitAndTake { token, submission, .. } => {
             submit::execute(call, token, submission)
         }
         // `take_step::after` does the rest.
-        Action::TakeStep(_) => Ok(call.check_request().map(|()| (WriteBatch::default(), Reply::Done))?),
-        Action::Escalate { token, note, may_have_members } => escalate::execute(call, token, note, *may_have_members),
-        Action::Decide(decide) => decide::execute(call, decide),
-        Action::Cancel { run, reason } => cancel::execute(call, *run, reason),
-        Action::SendEvent { run, name, data } => send_event::execute(call, *run, name, data.as_ref()),
-        Action::SendEventByKey { run, name, data } => send_event::execute_by_key(call, *run, name, data.as_ref()),
-        Action::Upload { file, file_name, content_type, sha256, bytes, chunks } => {
+        WriteAction::TakeStep(_) => Ok(call.check_request().map(|()| (WriteBatch::default(), Reply::Done))?),
+        WriteAction::Escalate { token, note, may_have_members } => {
+            escalate::execute(call, token, note, *may_have_members)
+        }
+        WriteAction::Decide(decide) => decide::execute(call, decide),
+        WriteAction::Cancel { run, reason } => cancel::execute(call, *run, reason),
+        WriteAction::SendEvent { run, name, data } => send_event::execute(call, *run, name, data.as_ref()),
+        WriteAction::SendEventByKey { run, name, data } => send_event::execute_by_key(call, *run, name, data.as_ref()),
+        WriteAction::Upload { file, file_name, content_type, sha256, bytes, chunks } => {
             let row = FileRow {
                 org: call.caller().org.clone(),
                 file_name: file_name.clone(),
@@ -232,70 +236,73 @@ pub(super) fn execute(call: &Call) -> CommandResult {
             };
             upload::execute(call, *file, &row)
         }
-        Action::Hold { run, reason } => hold::execute(call, *run, true, reason),
-        Action::Release { run, reason } => hold::execute(call, *run, false, reason),
-        Action::ClaimIfReady { run, step, key, seen, lease_limit } => {
+        WriteAction::Hold { run, reason } => hold::execute(call, *run, true, reason),
+        WriteAction::Release { run, reason } => hold::execute(call, *run, false, reason),
+        WriteAction::ClaimIfReady { run, step, key, seen, lease_limit } => {
             claim::execute_if_ready(call, (*run, step), *key, *seen, *lease_limit)
         }
-        Action::EscalateByOperator { run, step, note } => escalate::execute_for_operator(call, (*run, step), note),
-        Action::Reassign(reassignment) => reassign::execute(call, reassignment),
-        Action::RequestStop { run, reason } => stop::request(call, *run, reason),
-        Action::DeclineStop { run, reason } => stop::decline(call, *run, reason),
-        Action::GiveBack { token, note, pause } => give_back::execute(call, token, note.as_deref(), *pause),
-        Action::Report { token, report, files } => report::execute(call, token, report, files, None),
-        Action::ReportTokens { token, report, files, cost } => {
+        WriteAction::EscalateByOperator { run, step, note } => escalate::execute_for_operator(call, (*run, step), note),
+        WriteAction::Reassign(reassignment) => reassign::execute(call, reassignment),
+        WriteAction::RequestStop { run, reason } => stop::request(call, *run, reason),
+        WriteAction::DeclineStop { run, reason } => stop::decline(call, *run, reason),
+        WriteAction::GiveBack { token, note, pause } => give_back::execute(call, token, note.as_deref(), *pause),
+        WriteAction::Report { token, report, files } => report::execute(call, token, report, files, None),
+        WriteAction::ReportTokens { token, report, files, cost } => {
             let [input, output] = [report.input_tokens, report.output_tokens].map(Option::unwrap_or_default);
             report::execute(call, token, report, files, Some(ToolEvent::TokensUsed { input, output, cost: *cost }))
         }
-        Action::RecordCalls { token, entry } => tool_calls::record(call, token, entry),
-        Action::FreeCall { run, step, number, reason } => settle_call::free(call, *run, step, *number, reason),
-        Action::SettleCall { run, step, number, settlement } => {
-            settle_call::execute(call, *run, step, *number, settlement)
+        WriteAction::RecordCalls { token, entry } => tool_calls::record(call, token, entry),
+        WriteAction::FreeCall { run, step, number, reason } => reconcile_call::free(call, *run, step, *number, reason),
+        WriteAction::ReconcileCall { run, step, number, reconciliation } => {
+            reconcile_call::execute(call, *run, step, *number, reconciliation)
         }
-        Action::EndClaim { run, step, holder, reason } => {
+        WriteAction::EndClaim { run, step, holder, reason } => {
             give_back::execute_for_operator(call, (*run, step), holder.as_deref(), reason)
         }
-        Action::RemoveReader { run, reader, reason } => remove_reader::execute(call, *run, reader, reason),
-        Action::Comment { run, comment } => comment::execute(call, *run, comment),
-        Action::Confirm { run, note } => confirm::execute(call, *run, note),
-        Action::TakeItem { item } => take::take(call, *item),
-        Action::ReleaseItem { item } => take::release(call, *item),
-        Action::ReturnByOperator { item, note } => escalate::return_for_operator(call, *item, note),
+        WriteAction::RemoveReader { run, reader, reason } => remove_reader::execute(call, *run, reader, reason),
+        WriteAction::Comment { run, comment } => comment::execute(call, *run, comment),
+        WriteAction::Confirm { run, note } => confirm::execute(call, *run, note),
+        WriteAction::TakeItem { item } => take::take(call, *item),
+        WriteAction::ReleaseItem { item } => take::release(call, *item),
+        WriteAction::ReturnByOperator { item, note } => escalate::return_for_operator(call, *item, note),
     }
 }
 
 /// The existing run that a write is about.
-pub(super) fn run_of(action: &Action) -> Option<RunId> {
+pub(super) fn run_of(action: &WriteAction) -> Option<RunId> {
     match action {
-        Action::StartRun { .. } | Action::StartBound(_) | Action::Upload { .. } | Action::TakeStep(_) => None,
-        Action::SendEventByKey { run, .. } => *run,
-        Action::Claim { run, .. }
-        | Action::ClaimIfReady { run, .. }
-        | Action::EscalateByOperator { run, .. }
-        | Action::EndClaim { run, .. }
-        | Action::Cancel { run, .. }
-        | Action::SendEvent { run, .. }
-        | Action::Hold { run, .. }
-        | Action::Release { run, .. }
-        | Action::RemoveReader { run, .. }
-        | Action::FreeCall { run, .. }
-        | Action::SettleCall { run, .. }
-        | Action::Comment { run, .. }
-        | Action::Confirm { run, .. }
-        | Action::RequestStop { run, .. }
-        | Action::DeclineStop { run, .. } => Some(*run),
-        Action::Reassign(reassignment) => Some(reassignment.item.run),
-        Action::ReturnByOperator { item, .. } | Action::TakeItem { item } | Action::ReleaseItem { item } => {
-            Some(item.run)
-        }
-        Action::Renew { token, .. }
-        | Action::Submit { token, .. }
-        | Action::SubmitAndTake { token, .. }
-        | Action::Escalate { token, .. }
-        | Action::GiveBack { token, .. }
-        | Action::RecordCalls { token, .. }
-        | Action::ReportTokens { token, .. }
-        | Action::Report { token, .. } => Some(token.run),
-        Action::Decide(decide) => Some(decide.run),
+        WriteAction::StartRun { .. }
+        | WriteAction::StartBound(_)
+        | WriteAction::Upload { .. }
+        | WriteAction::TakeStep(_) => None,
+        WriteAction::SendEventByKey { run, .. } => *run,
+        WriteAction::Claim { run, .. }
+        | WriteAction::ClaimIfReady { run, .. }
+        | WriteAction::EscalateByOperator { run, .. }
+        | WriteAction::EndClaim { run, .. }
+        | WriteAction::Cancel { run, .. }
+        | WriteAction::SendEvent { run, .. }
+        | WriteAction::Hold { run, .. }
+        | WriteAction::Release { run, .. }
+        | WriteAction::RemoveReader { run, .. }
+        | WriteAction::FreeCall { run, .. }
+        | WriteAction::ReconcileCall { run, .. }
+        | WriteAction::Comment { run, .. }
+        | WriteAction::Confirm { run, .. }
+        | WriteAction::RequestStop { run, .. }
+        | WriteAction::DeclineStop { run, .. } => Some(*run),
+        WriteAction::Reassign(reassignment) => Some(reassignment.item.run),
+        WriteAction::ReturnByOperator { item, .. }
+        | WriteAction::TakeItem { item }
+        | WriteAction::ReleaseItem { item } => Some(item.run),
+        WriteAction::Renew { token, .. }
+        | WriteAction::Submit { token, .. }
+        | WriteAction::SubmitAndTake { token, .. }
+        | WriteAction::Escalate { token, .. }
+        | WriteAction::GiveBack { token, .. }
+        | WriteAction::RecordCalls { token, .. }
+        | WriteAction::ReportTokens { token, .. }
+        | WriteAction::Report { token, .. } => Some(token.run),
+        WriteAction::Decide(decide) => Some(decide.run),
     }
 }

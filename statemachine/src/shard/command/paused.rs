@@ -8,7 +8,7 @@ use quorate_proto::pauses::PauseScope;
 use quorate_proto::{Code, Refusal, Reply};
 use quorate_views::texts::DO_NOT_CALL;
 
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::shard::effects::calls::Calls;
 use crate::shard::effects::ledger::Ledger;
 use crate::shard::run::change::Change;
@@ -29,13 +29,13 @@ pub(super) enum BlockingPause {
     OfCaller(PauseScope),
 }
 
-pub(super) fn of_call(call: &Call, change: &Change, tool: &str) -> Result<Option<BlockingPause>, Fatal> {
+pub(super) fn of_call(call: &WriteCall, change: &Change, tool: &str) -> Result<Option<BlockingPause>, Fatal> {
     Ok(find(&pauses::get(call.store, &change.head.org)?, call, change, tool, None))
 }
 
 /// Returns the pause that stops an action. Also `None` for an action that cannot begin anyway.
 pub(super) fn of_action(
-    call: &Call,
+    call: &WriteCall,
     change: &Change,
     step: StepIndex,
     number: u32,
@@ -51,7 +51,7 @@ pub(super) fn of_action(
 
 fn find(
     pauses: &pauses::ShardPauses,
-    call: &Call,
+    call: &WriteCall,
     change: &Change,
     tool: &str,
     proposer: Option<&str>,
@@ -62,7 +62,7 @@ fn find(
 }
 
 /// Gives the step back without counting that.
-pub(super) fn end_claim(call: &Call, mut change: Change, step: StepIndex, pause: &BlockingPause) -> CommandResult {
+pub(super) fn end_claim(call: &WriteCall, mut change: Change, step: StepIndex, pause: &BlockingPause) -> CommandResult {
     let (BlockingPause::OfCall(scope) | BlockingPause::OfCaller(scope)) = pause;
     // The end of the claim would make the outcome of a running call unknown.
     if Calls::in_change(&change, step)?.has_running(&change.head.steps[step]) {

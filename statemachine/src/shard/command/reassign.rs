@@ -4,7 +4,7 @@ use quorate_proto::question::Answer;
 use quorate_proto::views::NoticeDetails;
 use quorate_proto::{Assigned, Reassign, share_name};
 
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::shard::people::assignee::is_assignee;
 use crate::shard::people::four_eyes::{ExcludedPeople, ExclusionReason, is_approval};
 use crate::shard::people::{choosers, marks, reassign};
@@ -13,7 +13,7 @@ use crate::shard::questions::respondent::Respondent;
 use crate::shard::refuse;
 use crate::shard::run::notices::Receivers;
 
-pub(super) fn execute(call: &Call, Reassign { item, to, reason, announced }: &Reassign) -> CommandResult {
+pub(super) fn execute(call: &WriteCall, Reassign { item, to, reason, announced }: &Reassign) -> CommandResult {
     let mut change = call.open(item.run)?;
     let (step, open) = change.head.open_item(item.number).ok_or_else(refuse::item_not_open)?;
     let (caller, from) = (call.caller(), open.assigned.clone());

@@ -3,7 +3,7 @@
 use quorate_proto::bindings::Principal;
 use quorate_proto::{Reply, RunId};
 
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::shard::access::readers;
 use crate::shard::refuse;
 use crate::shard::run::change::Change;
@@ -11,7 +11,7 @@ use crate::shard::run::event::Event;
 use crate::shard::run::head::StepHead;
 
 /// The run may have ended. New work makes the reader a participant again.
-pub(super) fn execute(call: &Call, run: RunId, reader: &Principal, reason: &str) -> CommandResult {
+pub(super) fn execute(call: &WriteCall, run: RunId, reader: &Principal, reason: &str) -> CommandResult {
     let head = call.find(run)?.ok_or_else(refuse::run_not_found)?;
     call.check_request()?;
     if !call.manages(&head)? {

@@ -3,13 +3,13 @@
 use quorate_proto::Reply;
 use quorate_proto::shard::Token;
 
-use super::{Call, CommandResult, claim};
+use super::{CommandResult, WriteCall, claim};
 use crate::shard::run::event::Event;
 use crate::shard::run::head::position;
 
 /// Starts a new lease with a new token. The old token is stale from now on. A blank note does not replace an earlier
 /// one (RENEW-RACE).
-pub(super) fn execute(call: &Call, token: &Token, progress: Option<&str>, key: u32) -> CommandResult {
+pub(super) fn execute(call: &WriteCall, token: &Token, progress: Option<&str>, key: u32) -> CommandResult {
     let (mut change, step) = call.open_token(token)?;
     let expires = call.at.plus(call.context().lease);
     let progress = progress.filter(|note| !note.trim().is_empty()).map(str::to_owned);

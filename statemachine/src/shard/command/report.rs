@@ -3,13 +3,13 @@
 use quorate_proto::shard::Token;
 use quorate_proto::{FileId, Reply, Report};
 
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::shard::deletion::attached_files;
 use crate::shard::run::event::{Event, ToolEvent};
 
 /// Adds the report to the journal, and attaches the files to the run. The token stays valid.
 pub(super) fn execute(
-    call: &Call,
+    call: &WriteCall,
     token: &Token,
     report: &Report,
     files: &[FileId],

@@ -13,7 +13,7 @@ use crate::store::Fatal;
 pub(super) enum Calling {
     /// The step is done again: calls without a rule are made once more.
     Anew,
-    /// The step goes on: the calls that it has made are not made again.
+    /// The step goes on: the calls that it has made are not executed again.
     Continued,
 }
 

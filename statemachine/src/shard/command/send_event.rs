@@ -4,7 +4,7 @@ use agentprocess::is_valid_id;
 use agentprocess::json::Object;
 use quorate_proto::{Reply, RunId};
 
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::rights;
 use crate::shard::catch_up::catch_up;
 use crate::shard::refuse;
@@ -15,7 +15,7 @@ use crate::shard::submission::accept;
 
 /// Delivers an event to a step that waits for it (EVENT-MATCH), or holds it. Only the cap on run data limits the held
 /// events (EVENT-HELD, CAP-WHERE).
-pub(super) fn execute(call: &Call, run: RunId, name: &str, data: Option<&Object>) -> CommandResult {
+pub(super) fn execute(call: &WriteCall, run: RunId, name: &str, data: Option<&Object>) -> CommandResult {
     let mut change = call.open(run)?;
     let caller = call.caller();
     rights::send_event(caller, &change.head.process, call.rules(&change.head.process)?, Some(name))?;
@@ -44,7 +44,7 @@ pub(super) fn execute(call: &Call, run: RunId, name: &str, data: Option<&Object>
 
 /// Sends an event to the run that the proposer found by its key. The reply names the run, because the key may have another one when the
 /// call is repeated.
-pub(super) fn execute_by_key(call: &Call, run: Option<RunId>, name: &str, data: Option<&Object>) -> CommandResult {
+pub(super) fn execute_by_key(call: &WriteCall, run: Option<RunId>, name: &str, data: Option<&Object>) -> CommandResult {
     let run = run.ok_or_else(no_open_run)?;
     if call.find(run)?.is_none_or(|head| head.ended.is_some()) {
         return Err(no_open_run().into());

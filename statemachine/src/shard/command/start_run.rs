@@ -6,7 +6,7 @@ use quorate_proto::bindings::KEY_SEPARATOR;
 use quorate_proto::shard::BoundStart;
 use quorate_proto::{CallerKind, Code, Refusal, Reply, RunId};
 
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::replay;
 use crate::shard::access::may_read;
 use crate::shard::catch_up::catch_up;
@@ -21,7 +21,7 @@ use crate::shard::submission::accept;
 
 /// Starts a run and its first step.
 pub(super) fn execute(
-    call: &Call,
+    call: &WriteCall,
     run: RunId,
     (process, number): (&str, u32),
     inputs: &Object,
@@ -101,7 +101,7 @@ pub(super) fn execute(
 }
 
 /// Refuses a version that escapes the present rules (GATES). Rules name step ids, which an older version may lack.
-fn check_version(call: &Call, change: &Change) -> Result<(), CommandError> {
+fn check_version(call: &WriteCall, change: &Change) -> Result<(), CommandError> {
     let rules = call.rules(&change.head.process)?;
     let controls = &rules.controls;
     let version = change.head.version;
@@ -126,7 +126,7 @@ fn check_version(call: &Call, change: &Change) -> Result<(), CommandError> {
 }
 
 /// Refuses a key that an open run has, or that has left this shard (RUN-KEY).
-fn check_key(call: &Call, input: &str, id: &str) -> Result<(), CommandError> {
+fn check_key(call: &WriteCall, input: &str, id: &str) -> Result<(), CommandError> {
     let holder = run_keys::holder(call.store, &call.caller().org, id)?;
     if let Some(run) = holder.run {
         let shown = may_read(call.store, call.caller(), run)?.then(|| run.to_string());

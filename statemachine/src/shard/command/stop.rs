@@ -3,7 +3,7 @@
 use quorate_proto::views::NoticeDetails;
 use quorate_proto::{CallerKind, Reply, RunId, codec};
 
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::shard::people::requester::{stop_key, stop_request};
 use crate::shard::refuse;
 use crate::shard::run::event::Event;
@@ -11,7 +11,7 @@ use crate::shard::run::head::Pointer;
 use crate::shard::run::notices::Receivers;
 
 /// The run continues until an operator cancels it.
-pub(super) fn request(call: &Call, run: RunId, reason: &str) -> CommandResult {
+pub(super) fn request(call: &WriteCall, run: RunId, reason: &str) -> CommandResult {
     let mut change = call.open(run)?;
     let (caller, head) = (call.caller(), &change.head);
     if caller.kind != CallerKind::Human || head.initiator.is_none() || caller.id != head.started_by {
@@ -32,7 +32,7 @@ pub(super) fn request(call: &Call, run: RunId, reason: &str) -> CommandResult {
 }
 
 /// Closes the request, and tells the requester why the run continues.
-pub(super) fn decline(call: &Call, run: RunId, reason: &str) -> CommandResult {
+pub(super) fn decline(call: &WriteCall, run: RunId, reason: &str) -> CommandResult {
     let mut change = call.open(run)?;
     if !call.manages(&change.head)? {
         return Err(refuse::forbidden("Only an operator declines a request to stop a run.").into());
@@ -50,6 +50,6 @@ pub(super) fn decline(call: &Call, run: RunId, reason: &str) -> CommandResult {
     Ok((writes, reply))
 }
 
-fn details(call: &Call, reason: &str) -> NoticeDetails {
+fn details(call: &WriteCall, reason: &str) -> NoticeDetails {
     NoticeDetails { reason: Some(reason.to_owned()), ..NoticeDetails::by(call.caller()) }
 }

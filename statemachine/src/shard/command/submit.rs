@@ -3,12 +3,12 @@
 use agentprocess::StepKind;
 use quorate_proto::shard::{Submission, Token};
 
-use super::{Call, CommandResult, work};
+use super::{CommandResult, WriteCall, work};
 use crate::shard::tools;
 use crate::store::Fatal;
 
 /// Completes the claimed step, or refuses the work with all issues. The claim stays valid after a refusal.
-pub(super) fn execute(call: &Call, token: &Token, submission: &Submission) -> CommandResult {
+pub(super) fn execute(call: &WriteCall, token: &Token, submission: &Submission) -> CommandResult {
     let (change, step) = call.open_token(token)?;
     tools::check_outcomes_are_known(&change, step)?;
     let definition = std::sync::Arc::clone(&change.definition);

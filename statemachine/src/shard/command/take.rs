@@ -6,7 +6,7 @@ use quorate_proto::question::Answer;
 use quorate_proto::released_texts::TAKEN_REASON;
 use quorate_proto::{Assigned, Reply, WorkItemId};
 
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::shard::people::assignee::is_assignee;
 use crate::shard::people::marks::{self, Marks};
 use crate::shard::people::reassign;
@@ -14,7 +14,7 @@ use crate::shard::questions::respondent::obstacle;
 use crate::shard::refuse;
 use crate::shard::submission::submit_checks::can_decide;
 
-pub(super) fn take(call: &Call, item: WorkItemId) -> CommandResult {
+pub(super) fn take(call: &WriteCall, item: WorkItemId) -> CommandResult {
     let mut change = call.open(item.run)?;
     let (step, open) = change.head.open_item(item.number).ok_or_else(refuse::item_not_open)?;
     let (caller, from) = (call.caller(), open.assigned.clone());
@@ -38,7 +38,7 @@ pub(super) fn take(call: &Call, item: WorkItemId) -> CommandResult {
     Ok((writes, reply))
 }
 
-pub(super) fn release(call: &Call, item: WorkItemId) -> CommandResult {
+pub(super) fn release(call: &WriteCall, item: WorkItemId) -> CommandResult {
     let mut change = call.open(item.run)?;
     let (step, open) = change.head.open_item(item.number).ok_or_else(refuse::item_not_open)?;
     let from = open.assigned.clone();

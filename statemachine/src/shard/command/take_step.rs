@@ -3,11 +3,11 @@
 use std::cell::OnceCell;
 
 use agentprocess::time::Timestamp;
-use quorate_proto::shard::{Action, Write};
+use quorate_proto::shard::{Write, WriteAction};
 use quorate_proto::take::{StepFilter, Take};
 use quorate_proto::{Attempt, Reply, Taken, WorkKey};
 
-use super::{Call, CommandResult, claim};
+use super::{CommandResult, WriteCall, claim};
 use crate::shard::finish::finish;
 use crate::shard::gate_review;
 use crate::shard::refuse::CommandError;
@@ -33,8 +33,8 @@ pub(crate) fn after(
     (writes, reply): (WriteBatch, Reply),
 ) -> CommandResult {
     let (take, submitted) = match (&write.action, &reply) {
-        (Action::TakeStep(take), _) => (take, None),
-        (Action::SubmitAndTake { take, .. }, Reply::Run(submitted)) => (take, Some(*submitted)),
+        (WriteAction::TakeStep(take), _) => (take, None),
+        (WriteAction::SubmitAndTake { take, .. }, Reply::Run(submitted)) => (take, Some(*submitted)),
         _ => return Ok((writes, reply)),
     };
     writes.apply(store);
@@ -49,7 +49,8 @@ pub(crate) fn after(
             gate_review::review_run(store, definitions, place.run, at)?;
         }
         fire_timers_of(store, definitions, place.run, at)?;
-        let call = Call { store, definitions, write, reserved, at, id_used_by_other: false, rules: OnceCell::new() };
+        let call =
+            WriteCall { store, definitions, write, reserved, at, id_used_by_other: false, rules: OnceCell::new() };
         match claim_at(&call, place, take, request) {
             Ok((writes, taken)) => {
                 let submitted = submitted.map(|own| if own.run == place.run { taken.revision } else { own });
@@ -63,7 +64,7 @@ pub(crate) fn after(
 }
 
 /// Claims the step at this place in the work list, with all checks of `claim`.
-fn claim_at(call: &Call, place: WorkKey, take: &Take, request: &str) -> Result<(WriteBatch, Taken), CommandError> {
+fn claim_at(call: &WriteCall, place: WorkKey, take: &Take, request: &str) -> Result<(WriteBatch, Taken), CommandError> {
     let mut change = call.open(place.run)?;
     let step = change.process().steps.get(place.position as usize);
     let step = step.ok_or_else(|| Fatal(format!("run {}: a work row without its work", place.run)))?;

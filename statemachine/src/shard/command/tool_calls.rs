@@ -8,7 +8,7 @@ use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, ToolRul
 use quorate_proto::{CallerKind, Code, Grant, Refusal, Reply};
 use quorate_views::texts::DO_NOT_CALL;
 
-use super::{Call, CommandResult, admission};
+use super::{CommandResult, WriteCall, admission};
 use crate::replay;
 use crate::shard::effects::calls::{CallRow, Calls};
 use crate::shard::effects::candidate::Candidate;
@@ -36,11 +36,11 @@ pub(super) struct RequestedCall {
     pub(super) description: Option<Event>,
 }
 
-pub(super) fn record(call: &Call, token: &Token, entry: &CallEntry) -> CommandResult {
+pub(super) fn record(call: &WriteCall, token: &Token, entry: &CallEntry) -> CommandResult {
     record_with(call, token, entry, &Clearance::default())
 }
 
-fn record_with(call: &Call, token: &Token, entry: &CallEntry, clearance: &Clearance) -> CommandResult {
+fn record_with(call: &WriteCall, token: &Token, entry: &CallEntry, clearance: &Clearance) -> CommandResult {
     let new = |call, in_try, schema| RequestedCall { call, in_try, schema, description: None };
     // The proposer has done this too, unless the rules have changed since.
     match conceal::entry(call.store, &call.caller().org, token, entry.clone())? {
@@ -66,14 +66,14 @@ fn record_with(call: &Call, token: &Token, entry: &CallEntry, clearance: &Cleara
     }
 }
 
-fn record_receipt(call: &Call, token: &Token) -> CommandResult {
+fn record_receipt(call: &WriteCall, token: &Token) -> CommandResult {
     let (mut change, step) = call.open_token(token)?;
     receipts::check_not_paused(call.store, call.definitions, call.caller(), token)??;
     receipts::record(&mut change, step)?;
     call.finish(change, Reply::Reported)
 }
 
-fn record_reads(call: &Call, token: &Token, reads: Vec<(ToolCall, CallResult)>) -> CommandResult {
+fn record_reads(call: &WriteCall, token: &Token, reads: Vec<(ToolCall, CallResult)>) -> CommandResult {
     let (mut change, _) = call.open_token(token)?;
     if let Some(limit) = reached_limit(&change)? {
         return Err(refuse::conflict("journal_full", &format!("{limit}, and records no more reads.")).into());
@@ -96,7 +96,7 @@ pub(super) fn call_refused(reason: &str) -> Refusal {
     refuse::conflict("call_refused", &format!("{DO_NOT_CALL}{reason}"))
 }
 
-pub(super) fn check_not_held(call: &Call) -> Result<(), Refusal> {
+pub(super) fn check_not_held(call: &WriteCall) -> Result<(), Refusal> {
     let message = "Do not make this call yet, since this cluster may not act on other systems.";
     if call.caller().has(Grant::Held) { Err(Refusal::new(Code::Retry, message)) } else { Ok(()) }
 }
@@ -104,7 +104,7 @@ pub(super) fn check_not_held(call: &Call) -> Result<(), Refusal> {
 /// A client that has waited too long repeats its call at another replica of its gateway. That is no attempt to break a rule, so it stays
 /// off the record, and the gateway waits for the first call. With `same_as`, only that call counts.
 pub(super) fn check_none_runs(
-    call: &Call,
+    call: &WriteCall,
     change: &Change,
     calls: &Calls,
     same_as: Option<&ToolCall>,
@@ -141,7 +141,7 @@ pub(super) fn refuse_call(
     Err(CommandError::Recorded { run: token.run, events, refusal })
 }
 
-fn begin(call: &Call, token: &Token, asked: RequestedCall, clearance: &Clearance) -> CommandResult {
+fn begin(call: &WriteCall, token: &Token, asked: RequestedCall, clearance: &Clearance) -> CommandResult {
     let (change, _) = call.open_token(token)?;
     let (rules, request) =
         (&call.rules(&change.head.process)?.controls.tools, admission::request(&change, token, clearance)?);
@@ -153,7 +153,7 @@ fn begin(call: &Call, token: &Token, asked: RequestedCall, clearance: &Clearance
 }
 
 /// Answers `new` with the result of the call with this number.
-pub(super) fn repeat(call: &Call, mut change: Change, new: NewCall, number: u32) -> CommandResult {
+pub(super) fn repeat(call: &WriteCall, mut change: Change, new: NewCall, number: u32) -> CommandResult {
     let NewCall { mut calls, row: asked, .. } = new;
     if change.head.revision >= REVISIONS_MAX {
         let reason =
@@ -179,7 +179,7 @@ pub(super) fn no_such_call() -> Refusal {
 }
 
 /// The claim and the run may have ended: a late outcome still tells people what happened.
-fn end(call: &Call, token: &Token, number: u32, result: CallResult, status: Option<u8>) -> CommandResult {
+fn end(call: &WriteCall, token: &Token, number: u32, result: CallResult, status: Option<u8>) -> CommandResult {
     let head = call.find(token.run)?.ok_or_else(refuse::run_not_found)?;
     call.check_request()?;
     let step = token.step as usize;
@@ -228,7 +228,7 @@ fn end(call: &Call, token: &Token, number: u32, result: CallResult, status: Opti
 }
 
 /// The error of a repeat says nothing about an earlier call of unknown outcome.
-fn is_final_error(call: &Call, change: &Change, calls: &Calls, tool: &str) -> Result<bool, Fatal> {
+fn is_final_error(call: &WriteCall, change: &Change, calls: &Calls, tool: &str) -> Result<bool, Fatal> {
     let step = &change.process().steps[calls.position as usize].id;
     let rule = call.rules(&change.head.process)?.controls.tools.rule(step, tool).and_then(ToolRule::action);
     Ok(rule.is_some_and(|rule| rule.final_errors) && calls.rows.iter().all(|row| row.state() != CallState::Unknown))

@@ -2,7 +2,7 @@
 
 use quorate_proto::{Code, FileId, Refusal, Reply, Usage, codec};
 
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::shard::deletion::chunks;
 use crate::shard::read;
 use crate::shard::run::change::WriteBatch;
@@ -11,7 +11,7 @@ use crate::shard::storage::rows::FileRow;
 use crate::shard::storage::usage;
 
 /// Makes a file available, if all of its chunks are stored.
-pub(super) fn execute(call: &Call, file: FileId, row: &FileRow) -> CommandResult {
+pub(super) fn execute(call: &WriteCall, file: FileId, row: &FileRow) -> CommandResult {
     call.check_request()?;
     call.check_capacity()?;
     let missing = || Refusal::new(Code::Retry, "The upload is incomplete. Send it again with the same requestId.");

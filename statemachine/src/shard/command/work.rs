@@ -10,7 +10,7 @@ use quorate_proto::shard::Submission;
 use quorate_proto::{CallerKind, Evaluation, Reply};
 
 use super::escalate::notify_unattended;
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::shard::finish::finish;
 use crate::shard::refuse::{self, CommandError};
 use crate::shard::run::change::Change;
@@ -26,7 +26,7 @@ const UNANSWERED_MAX: u32 = 3;
 
 /// Completes the step of the submitted work, unless its check prevents that.
 pub(super) fn submit(
-    call: &Call,
+    call: &WriteCall,
     mut change: Change,
     step: StepIndex,
     work: &Work,
@@ -54,7 +54,7 @@ pub(super) fn submit(
 }
 
 /// Holds the step for this call until its evaluation arrives, for a limited time.
-fn start_evaluation(call: &Call, mut change: Change, step: StepIndex) -> CommandResult {
+fn start_evaluation(call: &WriteCall, mut change: Change, step: StepIndex) -> CommandResult {
     let state = &change.head.steps[step];
     let until = match &state.check.running {
         // A repeated call prolongs the evaluation only during the lease. So the claim ends in any case (CHK-LEASE).
@@ -69,7 +69,7 @@ fn start_evaluation(call: &Call, mut change: Change, step: StepIndex) -> Command
 
 /// Refuses work that has failed its check, or lets a person decide.
 fn block(
-    call: &Call,
+    call: &WriteCall,
     mut change: Change,
     step: StepIndex,
     (work, submission): (&Work, &Submission),

@@ -2,7 +2,7 @@
 //! names. They are deleted with the run.
 
 use quorate_proto::comment::COMMENTS_PER_RUN_MAX;
-use quorate_proto::shard::{Action, Decision, FileCheck, Write};
+use quorate_proto::shard::{Decision, FileCheck, Write, WriteAction};
 use quorate_proto::{CallerKind, FileId, RunId};
 
 use crate::replay;
@@ -45,7 +45,7 @@ pub(crate) fn attach_always(store: &dyn Read, run: RunId, file: FileId, writes: 
 pub(crate) fn attach_refused(store: &mut dyn Store, write: &Write) -> Result<(), Fatal> {
     let (run, submission, is_holder) = if let Some((token, submission)) = write.action.submitted() {
         (token.run, submission, write.caller.kind == CallerKind::Agent && write.caller.id == token.holder)
-    } else if let Action::Decide(decide) = &write.action
+    } else if let WriteAction::Decide(decide) = &write.action
         && let Decision::Completed(submission) = &decide.decision
     {
         (decide.run, submission, false)

@@ -31,7 +31,7 @@ use crate::shard::storage::ranges::{
 };
 use crate::shard::storage::rows::{DeletedRun, RequestRow};
 use crate::shard::storage::{read, usage};
-use crate::shard::tools::unsettled;
+use crate::shard::tools::unreconciled;
 use crate::shard::{Definitions, figures};
 use crate::store::{Fatal, Read, Store};
 
@@ -40,14 +40,14 @@ pub const ROWS_PER_ENTRY: u64 = 500;
 /// Maximum number of one process's runs that a preview counts.
 const COUNTED_RUNS_MAX: usize = 10_000;
 
-/// Hides runs that ended at least `ended_for` ago, except those with a legal hold or an unsettled call, and frees their request ids. Repeat it until
+/// Hides runs that ended at least `ended_for` ago, except those with a legal hold or an unreconciled call, and frees their request ids. Repeat it until
 /// [`DeletedRun::is_free`] of all runs. Without `ended_for`, it is an erasure by an operator.
 pub(crate) fn delete_runs(store: &mut dyn Store, at: Timestamp, runs: &[RunId], ended_for: Span) -> Result<(), Fatal> {
     let mut left = ROWS_PER_ENTRY;
     for run in runs {
         if let Some(head) = read::any_head(store, *run)?.filter(|head| can_delete(head, at, ended_for))
             && !figures::is_marked(store, &head)?
-            && !may_have_unsettled_call(store, &head)?
+            && !may_have_unreconciled_call(store, &head)?
         {
             if ended_for == Span(0) {
                 erasure::keep_entries(store, &head)?;
@@ -79,11 +79,11 @@ fn can_delete(head: &Head, at: Timestamp, ended_for: Span) -> bool {
     !head.legal_hold && head.ended.as_ref().is_some_and(|ended| ended.at.min(at).plus(ended_for) <= at)
 }
 
-fn may_have_unsettled_call(store: &dyn Read, head: &Head) -> Result<bool, Fatal> {
+fn may_have_unreconciled_call(store: &dyn Read, head: &Head) -> Result<bool, Fatal> {
     if replay::backfill::is_running(store)? {
-        return Ok(!unsettled::calls_of_run(store, head)?.is_empty());
+        return Ok(!unreconciled::calls_of_run(store, head)?.is_empty());
     }
-    Ok(!unsettled::keys(store, head)?.is_empty())
+    Ok(!unreconciled::keys(store, head)?.is_empty())
 }
 
 /// Removes a run from all lists and indexes, so that nobody finds it.
@@ -93,7 +93,7 @@ fn hide(store: &mut dyn Store, at: Timestamp, head: &Head) -> Result<(), Fatal> 
     search_index::delete_rows(store, head)?;
     refused_calls::delete_row(store, head)?;
     four_eyes::forget_names(store, head)?;
-    for key in unsettled::index_rows(store, head)? {
+    for key in unreconciled::index_rows(store, head)? {
         store.delete(key);
     }
     crate::shard::effects::forget_run(store, head.run)?;

@@ -11,12 +11,12 @@ impl CallRow {
         match (self.outcome(), self.details.confirmed) {
             (CallOutcome::Done, _) if is_freed => CallState::WrittenOff,
             _ if is_freed => CallState::Denied,
-            (_, Some(confirmed)) if confirmed == self.begun => CallState::MadeByHand,
+            (_, Some(confirmed)) if confirmed == self.begun => CallState::ExecutedByHand,
             (_, Some(_)) => CallState::Happened,
             (CallOutcome::Done, None) => CallState::Done,
             (CallOutcome::Failed, None) => CallState::Failed,
             (CallOutcome::Unknown, None) => CallState::Unknown,
-            (CallOutcome::NotMade, None) => CallState::NotMade,
+            (CallOutcome::NotExecuted, None) => CallState::NotExecuted,
         }
     }
 
@@ -49,8 +49,8 @@ impl CallRow {
         debug_assert_eq!(self.state(), before.after(news), "the row of a call differs from its state");
     }
 
-    /// Marks a new row as made by hand. Its one event both begins the call and has its result.
-    pub(crate) fn mark_made_by_hand(&mut self) {
+    /// Marks a new row as executed by hand. Its one event both begins the call and has its result.
+    pub(crate) fn mark_executed_by_hand(&mut self) {
         self.details.confirmed = Some(self.begun);
         self.details.seen_in = None;
         self.is_of_claim = false;
@@ -73,7 +73,7 @@ impl CallRow {
     }
 
     /// The revision in which a person has decided its outcome.
-    pub(crate) fn settled_in(&self) -> Option<u64> {
+    pub(crate) fn reconciled_in(&self) -> Option<u64> {
         if self.state() == CallState::Denied { self.freed } else { self.details.confirmed }
     }
 

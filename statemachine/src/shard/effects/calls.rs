@@ -2,7 +2,7 @@
 //!
 //! No action depends on the calls of another one. So a step that makes actions keeps only the calls of its present action in that row,
 //! and moves the earlier ones to rows of their own. Its thousandth call then costs as much as its first. Only
-//! [announced calls](super::announced) join those of other actions, since several of them can wait for a person at once.
+//! [announced calls](super::foreign_intent) join those of other actions, since several of them can wait for a person at once.
 
 use std::collections::BTreeSet;
 
@@ -39,7 +39,7 @@ pub struct CallRow {
     pub(crate) identity: String,
     /// Tells the idempotency keys of such calls apart.
     pub(crate) effect: u32,
-    /// Identity id of the agent, or of the person who has made it by hand. `server` if another cluster has announced it.
+    /// Identity id of the agent, or of the person who has executed it by hand. `server` if another cluster has announced it.
     pub(crate) by: String,
     pub(crate) begun: u64,
     /// Read this and the next field through [`Self::state`].
@@ -70,14 +70,14 @@ pub(crate) struct CallDetails {
     pub(crate) seen_in: Option<u32>,
     /// The exit status of its program.
     pub(crate) status: Option<u8>,
-    /// When a person said that it happened, or made it by hand.
+    /// When a person said that it happened, or executed it by hand.
     pub(crate) confirmed: Option<u64>,
     /// A person has freed it, and then its agent has reported that it is done.
     pub(super) counts_again: bool,
     /// The names of the first of two people who want a second effect.
     pub(crate) asked_by: Vec<String>,
-    /// Whether it has a row [`Key::UnsettledCall`].
-    pub(crate) is_unsettled: bool,
+    /// Whether it has a row [`Key::UnreconciledCall`].
+    pub(crate) is_unreconciled: bool,
     /// Whether a person has completed or returned its step below feature level 5. That was the answer to an unknown outcome then.
     pub(crate) was_decided: bool,
     /// The number of the action that it makes.
@@ -186,7 +186,7 @@ pub(crate) struct Calls {
     pub(crate) position: u32,
     /// How many calls of the step come before these.
     pub(crate) offset: u32,
-    /// Whether the step has gone on to another action. None of these calls is running or unsettled then.
+    /// Whether the step has gone on to another action. None of these calls is running or unreconciled then.
     pub(crate) is_past: bool,
     pub(crate) rows: Vec<CallRow>,
     /// False for a row that was stored below feature level 5.
@@ -262,7 +262,7 @@ impl Calls {
 
     /// Stores these calls as past ones, and returns the empty list that follows them.
     pub(crate) fn close(mut self, change: &mut Change) -> Self {
-        assert!(self.rows.iter().all(|row| !row.details.is_unsettled), "an unsettled call would be forgotten");
+        assert!(self.rows.iter().all(|row| !row.details.is_unreconciled), "an unsettled call would be forgotten");
         for row in &mut self.rows {
             row.is_of_claim = false;
         }
@@ -377,7 +377,7 @@ impl Calls {
 
     fn assert_consistent(&self, revision: u64) {
         assert!(self.rows.is_sorted_by(|one, next| one.begun < next.begun), "calls are out of order");
-        let is_shared = self.rows.iter().any(CallRow::is_announced);
+        let is_shared = self.rows.iter().any(CallRow::is_foreign_intent);
         for row in &self.rows {
             assert!(row.begun <= revision, "a call has no event: {row:?}");
             let events =

@@ -172,7 +172,7 @@ impl<'a> Candidate<'a> {
         let (ledger, calls) = (Ledger::of(facts)?, Calls::in_change(change, step)?);
         let step_id = facts.process.steps[step].id.clone();
         let step_has_actions =
-            rules.makes_actions(&step_id) || calls.action().is_some() || !ledger.queue(step).is_empty();
+            rules.executes_actions(&step_id) || calls.action().is_some() || !ledger.queue(step).is_empty();
         let only_reads = judge::only_reads(facts, rules, step, call)?;
         if rules.proposal(&step_id, &call.tool).is_some() && !step_has_actions && !only_reads {
             return Ok(None);
@@ -189,10 +189,12 @@ impl<'a> Candidate<'a> {
                 new.row.details.kind = CallKind::Read;
                 new.row.effect = new.calls.last_number() + 1;
             }
-            RepeatDecision::Make { identity, effect } => {
+            RepeatDecision::Execute { identity, effect } => {
                 (new.row.identity, new.row.effect) = (identity.clone(), *effect);
             }
-            RepeatDecision::Repeat(number) | RepeatDecision::Unsettled(number) | RepeatDecision::Ambiguous(number) => {
+            RepeatDecision::Repeat(number)
+            | RepeatDecision::Unreconciled(number)
+            | RepeatDecision::Ambiguous(number) => {
                 earlier_outcome = repeats::what_became(change, &new.calls, *number)?;
             }
         }
@@ -231,8 +233,8 @@ fn intents(
     effect: Option<&Effect>,
 ) -> Result<Option<Intents>, Fatal> {
     let rule = rules.rule(&ledger.facts.process.steps[request.step].id, &new.call.tool);
-    let announces = request.clearance.announces && rule.is_some_and(|rule| rule.effect.announce);
-    announces.then(|| Intents::of(ledger, new, effect, request.clearance)).transpose()
+    let records_intents = request.clearance.records_intents && rule.is_some_and(|rule| rule.effect.announce);
+    records_intents.then(|| Intents::of(ledger, new, effect, request.clearance)).transpose()
 }
 
 impl ShownRule {

@@ -62,23 +62,23 @@ impl Effect {
     }
 
     pub(crate) fn step(&self) -> StepIndex {
-        self.action.row.made_in as StepIndex
+        self.action.row.executed_in as StepIndex
     }
 
     /// Its references can resolve to the arguments of another action. It then is a further copy of that call.
     fn find_copy(&mut self, facts: Facts<'_>) -> Result<(), Fatal> {
-        let ActionRow { made_in, call: last, .. } = self.action.row;
+        let ActionRow { executed_in, call: last, .. } = self.action.row;
         if let Some(last) = last {
-            let digest = identity((facts.head.run, made_in), &self.call, None);
+            let digest = identity((facts.head.run, executed_in), &self.call, None);
             if let Some(own) =
-                Calls::holding(facts, made_in, last)?.get(last).filter(|own| own.details.digest == digest)
+                Calls::holding(facts, executed_in, last)?.get(last).filter(|own| own.details.digest == digest)
             {
                 self.copy = own.effect;
                 return Ok(());
             }
         }
         if self.missing_result.is_none() {
-            let copy = CallCopy::first_free(facts, made_in, &self.call, |_| true)?;
+            let copy = CallCopy::first_free(facts, executed_in, &self.call, |_| true)?;
             self.copy = copy.number;
             self.new_copy = Some(copy);
         }
@@ -90,7 +90,7 @@ impl EffectState {
     pub(crate) fn of(facts: Facts<'_>, row: &ActionRow) -> Result<Self, Fatal> {
         let without_call = if row.is_skipped { Self::Skipped } else { Self::Open };
         let Some(last) = row.call else { return Ok(without_call) };
-        let calls = Calls::holding(facts, row.made_in, last)?;
+        let calls = Calls::holding(facts, row.executed_in, last)?;
         let action = calls.get(last).and_then(|call| call.details.action);
         let counted = calls.of_action(action).filter(|(_, call)| call.counts());
         let Some((number, call)) = counted.max_by_key(|(number, call)| (call.state().is_done(), *number)) else {
@@ -99,7 +99,7 @@ impl EffectState {
         let counted = Box::new(CountedCall { number, row: call.clone() });
         Ok(if call.state().is_done() {
             Self::Done(counted)
-        } else if call.is_running(&facts.head.steps[row.made_in as StepIndex]) {
+        } else if call.is_running(&facts.head.steps[row.executed_in as StepIndex]) {
             Self::Running(counted)
         } else {
             Self::Maybe(counted)
@@ -138,7 +138,7 @@ impl EffectState {
         match self {
             Self::Open => "open",
             Self::Running(_) => "running",
-            Self::Done(call) if call.row.state() == CallState::MadeByHand => "made_by_hand",
+            Self::Done(call) if call.row.state() == CallState::ExecutedByHand => "made_by_hand",
             Self::Maybe(call) | Self::Done(call) => call.row.outcome().as_str(),
             Self::Skipped => "skipped",
         }

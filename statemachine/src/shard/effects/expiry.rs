@@ -32,7 +32,7 @@ impl Validity {
         waivers: &Waivers,
         Action { row, call, .. }: &Action,
     ) -> Result<Vec<Self>, Fatal> {
-        let (Ledger { facts, plan }, step) = (ledger, row.made_in as StepIndex);
+        let (Ledger { facts, plan }, step) = (ledger, row.executed_in as StepIndex);
         let Some(rule) = ledger.rule(rules, step, &call.tool) else { return Ok(Vec::new()) };
         let completed_in = |step: StepIndex| facts.head.steps[step].current.map(|done| done.at.revision);
         let given = |tier: &Tier| facts.process.step_index(&tier.approval).filter(|step| completed_in(*step).is_some());
@@ -44,7 +44,7 @@ impl Validity {
         for tier in tiers {
             let completions = given(tier).into_iter().chain([row.proposed_in as StepIndex]).filter_map(completed_in);
             let decided_in = completions.fold(row.proposed.revision, u64::max);
-            let renewal = waivers.get(&Waiver::Expiry { step: row.made_in, approval: tier.approval.clone() });
+            let renewal = waivers.get(&Waiver::Expiry { step: row.executed_in, approval: tier.approval.clone() });
             let mut spans = Vec::from_iter(rule.valid_for);
             if replay::SHOWN_VALIDITY.applies(facts.store())? {
                 let approved = given(tier).and_then(|approval| plan.items_of(approval).next());

@@ -53,14 +53,14 @@ impl CallCopy {
     /// The first copy of a call that belongs to no action, or to one that is not taken.
     pub(crate) fn first_free(
         facts: Facts<'_>,
-        made_in: u32,
+        executed_in: u32,
         call: &ToolCall,
         is_taken: impl Fn(u32) -> bool,
     ) -> Result<Self, Fatal> {
         let text = canonical(&call.arguments.clone().into());
         let mut number = 1;
         loop {
-            let digest = Sha256::digest(format!("{made_in} {number} {}\n{text}", call.tool));
+            let digest = Sha256::digest(format!("{executed_in} {number} {}\n{text}", call.tool));
             let key = Key::ActionNumber { run: facts.head.run, digest: std::array::from_fn(|index| digest[index]) };
             let action = facts.row(&key)?;
             if action.is_none_or(|action| action != RESERVED && !is_taken(action)) {

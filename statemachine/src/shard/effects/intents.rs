@@ -10,7 +10,7 @@ use agentprocess::hex;
 use agentprocess::json::{Value, canonical};
 use agentprocess::time::Timestamp;
 use quorate_proto::actions::ActionRule;
-use quorate_proto::limits::{Announcement, Clearance, CounterId, Obstacle};
+use quorate_proto::limits::{Clearance, CounterId, IntentRecord, Obstacle};
 use quorate_proto::question::EarlierEffect;
 
 use super::demand::{BoundLimit, anchor, short_hash};
@@ -30,7 +30,7 @@ const CORRECTED: &str = "x";
 pub(super) struct Intents {
     /// The name of the call's own object.
     pub(super) own: String,
-    pub(super) listings: Vec<Announcement>,
+    pub(super) listings: Vec<IntentRecord>,
     /// The calls that other clusters have listed, and that equal no action of the run.
     pub(super) unexplained: Vec<EarlierEffect>,
 }
@@ -38,9 +38,9 @@ pub(super) struct Intents {
 /// The objects that the next try of a call would create.
 #[derive(Clone, Debug)]
 pub struct CallObjects {
-    pub own: Announcement,
-    /// The announcements for the call's values of `once_for`.
-    pub values: Vec<Announcement>,
+    pub own: IntentRecord,
+    /// The intent records for the call's values of `once_for`.
+    pub values: Vec<IntentRecord>,
 }
 
 impl Intents {
@@ -61,13 +61,13 @@ impl Intents {
             object_name(&facts.head.org, &canonical(&all.map(Value::from).collect::<Vec<_>>().into()))
         };
         // A cluster of feature level 7 has listed its calls only there.
-        if replay::STEP_ANNOUNCEMENTS.applies(facts.store())? {
+        if replay::STEP_INTENTS.applies(facts.store())? {
             let of_step = folder(&[&facts.process.steps[effect.step()].id, &new.call.tool]);
-            intents.listings.push(Announcement::in_step(&of_step, &intents.own));
+            intents.listings.push(IntentRecord::in_step(&of_step, &intents.own));
         }
         if replay::EFFECTS_OF_RUN.applies(facts.store())? {
             let mark = if lineage::is_corrected(facts, effect.action.number)? { CORRECTED } else { "" };
-            intents.listings.push(Announcement::in_step(&folder(&[]), &format!("{}{mark}", intents.own)));
+            intents.listings.push(IntentRecord::in_step(&folder(&[]), &format!("{}{mark}", intents.own)));
         }
         let mut foreign = listed_calls(clearance);
         foreign.remove(intents.own.as_str());
@@ -95,8 +95,8 @@ impl CallObjects {
     }
 }
 
-pub(super) fn next_object(name: String, waivers: &Waivers) -> Announcement {
-    Announcement { number: waivers.last_announcement(&name).map_or(0, |(accepted, _)| accepted + 1), name }
+pub(super) fn next_object(name: String, waivers: &Waivers) -> IntentRecord {
+    IntentRecord { number: waivers.last_intent_record(&name).map_or(0, |(accepted, _)| accepted + 1), name }
 }
 
 /// The name of the object for a value of `once_for`.
@@ -136,7 +136,7 @@ fn name_of_action(facts: Facts<'_>, start: &str, effect: &Effect) -> Result<Stri
 fn listed_calls(clearance: &Clearance) -> BTreeMap<&str, (Option<Timestamp>, bool)> {
     let mut calls = BTreeMap::<_, (Option<Timestamp>, bool)>::new();
     for obstacle in &clearance.obstacles {
-        if let Obstacle::Announced(found, at) = obstacle
+        if let Obstacle::ForeignIntent(found, at) = obstacle
             && let Some((_, name)) = found.step_and_call()
         {
             let (known_at, is_corrected) = calls.entry(name.trim_end_matches(CORRECTED)).or_default();

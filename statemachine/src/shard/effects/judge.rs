@@ -47,17 +47,17 @@ pub(crate) fn judgement(
     facts: Facts<'_>,
     rules: &ToolRules,
     plan: &Plan,
-    made_in: StepIndex,
+    executed_in: StepIndex,
 ) -> Result<Judgement, Fatal> {
-    let id = &facts.process.steps[made_in].id;
-    let queue: BTreeSet<_> = plan.queue(facts, made_in).into_iter().collect();
+    let id = &facts.process.steps[executed_in].id;
+    let queue: BTreeSet<_> = plan.queue(facts, executed_in).into_iter().collect();
     let mut judgement = Judgement::default();
     let mut by_tool = BTreeMap::<String, Calls>::new();
     for number in (1..=plan.last).filter(|_| !queue.is_empty()) {
         if queue.contains(&number) {
             let Action { row, call, .. } = Action::of(facts, number)?;
             let proposer = &facts.process.steps[row.proposed_in as StepIndex].id;
-            if rules.proposal(proposer, &call.tool).is_none_or(|bound| bound.made_in != id) {
+            if rules.proposal(proposer, &call.tool).is_none_or(|bound| bound.executed_in != id) {
                 judgement
                     .violations
                     .push(format!("The bindings no longer allow action {number}, of {}.", call.tool).into());
@@ -66,12 +66,12 @@ pub(crate) fn judgement(
             continue;
         }
         let row = ActionRow::of(facts, number)?;
-        if row.made_in as StepIndex == made_in && is_summed(facts, &row)? {
+        if row.executed_in as StepIndex == executed_in && is_summed(facts, &row)? {
             let call = Action::of(facts, number)?.call;
             by_tool.entry(call.tool).or_default().earlier.push(call.arguments.into());
         }
     }
-    for bound in rules.actions().filter(|bound| bound.made_in == id) {
+    for bound in rules.actions().filter(|bound| bound.executed_in == id) {
         let Some(calls) = by_tool.get(bound.tool).filter(|calls| !calls.queued.is_empty()) else { continue };
         let count = calls.queued.len() + calls.earlier.len();
         if let Some(max) = bound.rule.calls.filter(|max| count > *max as usize) {
@@ -190,37 +190,37 @@ fn operand(facts: Facts<'_>, check: &Check) -> Result<Option<Value>, Fatal> {
     check.path().map_or_else(|| Ok(Some(check.operand.clone())), |path| facts.value(path))
 }
 
-/// The making step, if actions imply this need and one of their proposing steps is done. Until then, the need applies.
+/// The executing step, if actions imply this need and one of their proposing steps is done. Until then, the need applies.
 pub(crate) fn judged_step(facts: Facts<'_>, need: &Need) -> Option<StepIndex> {
     let mut steps = need.condition.0.iter().filter_map(|comparison| split_need_path(&comparison.path));
     let is_done = |id| facts.process.step_index(id).is_some_and(|step| facts.is_done(step));
     facts.process.step_index(steps.find(|(proposer, _)| is_done(proposer))?.1)
 }
 
-pub(crate) fn needs_approval(facts: Facts<'_>, made_in: StepIndex, approval: &str) -> Result<bool, Fatal> {
+pub(crate) fn needs_approval(facts: Facts<'_>, executed_in: StepIndex, approval: &str) -> Result<bool, Fatal> {
     let (rules, plan) = (rules::tools(facts.store(), &facts.head.org, &facts.head.process)?, Plan::of(facts)?);
-    Ok(needed_approvals(facts, &rules, &plan, made_in)?.contains(approval))
+    Ok(needed_approvals(facts, &rules, &plan, executed_in)?.contains(approval))
 }
 
 pub(super) fn needed_approvals(
     facts: Facts<'_>,
     rules: &ToolRules,
     plan: &Plan,
-    made_in: StepIndex,
+    executed_in: StepIndex,
 ) -> Result<BTreeSet<String>, Fatal> {
-    let progress = u32::try_from(made_in).ok().and_then(|position| plan.progress.get(&position));
+    let progress = u32::try_from(executed_in).ok().and_then(|position| plan.progress.get(&position));
     if let Some(progress) = progress.filter(|_| facts.submitted.is_none())
         && progress.basis == basis(facts, rules)?
     {
         return Ok(progress.needs.clone());
     }
-    Ok(judgement(facts, rules, plan, made_in)?.reasons.into_iter().map(|reason| reason.approval).collect())
+    Ok(judgement(facts, rules, plan, executed_in)?.reasons.into_iter().map(|reason| reason.approval).collect())
 }
 
 /// One sentence for each reason. `None` if the approval is not needed.
-pub(crate) fn explain(facts: Facts<'_>, made_in: StepIndex, approval: &str) -> Result<Option<Vec<String>>, Fatal> {
+pub(crate) fn explain(facts: Facts<'_>, executed_in: StepIndex, approval: &str) -> Result<Option<Vec<String>>, Fatal> {
     let rules = rules::tools(facts.store(), &facts.head.org, &facts.head.process)?;
-    let reasons = judgement(facts, &rules, &Plan::of(facts)?, made_in)?.reasons.into_iter();
+    let reasons = judgement(facts, &rules, &Plan::of(facts)?, executed_in)?.reasons.into_iter();
     let texts: Vec<_> = reasons.filter(|reason| reason.approval == approval).map(|reason| reason.text).collect();
     Ok(Some(texts).filter(|texts| !texts.is_empty()))
 }

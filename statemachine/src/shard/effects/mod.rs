@@ -22,7 +22,6 @@
 //! 6. **Prepared.** A call begins only when its counters have room for it, and no other cluster has announced it.
 
 pub(crate) mod admit;
-pub mod announced;
 mod call_state;
 pub mod calls;
 pub(crate) mod candidate;
@@ -32,6 +31,7 @@ pub mod demand;
 pub(crate) mod earlier;
 pub(crate) mod effect;
 pub(crate) mod expiry;
+pub mod foreign_intent;
 pub mod identity;
 pub mod intents;
 pub(crate) mod judge;

@@ -65,15 +65,15 @@ impl NewCall {
     pub(crate) fn record(self, change: &mut Change, reference: Option<String>) -> Result<u32, Fatal> {
         let Self { mut calls, mut row, call, rule, is_approved: _, new_copy } = self;
         let is_next_action = row.details.action.is_some() && calls.of_action(row.details.action).next().is_none();
-        if is_next_action && !calls.rows.is_empty() && !row.is_announced() {
+        if is_next_action && !calls.rows.is_empty() && !row.is_foreign_intent() {
             calls = calls.close(change);
         }
         let (key, number) = (row.key(), calls.last_number() + 1);
         let rule = rule.map(Fields::into_object);
         let begun = match reference {
             Some(reference) => {
-                row.mark_made_by_hand();
-                ToolEvent::MadeByHand { number, call, key, rule, reference }
+                row.mark_executed_by_hand();
+                ToolEvent::ExecutedByHand { number, call, key, rule, reference }
             }
             None => ToolEvent::Begun { number, call, key, rule },
         };
@@ -106,7 +106,7 @@ fn add_approvals(
         }
     }
     if rule.is_tiered() {
-        let needed = judge::needed_approvals(*facts, rules, plan, action.row.made_in as StepIndex)?;
+        let needed = judge::needed_approvals(*facts, rules, plan, action.row.executed_in as StepIndex)?;
         let own = needed.into_iter().filter(|approval| rule.tier(approval).is_some());
         recorded.needed_approvals = Raw::new(own.collect());
     }

@@ -1,7 +1,7 @@
 //! The rows of a run's actions. The journal has their arguments.
 //!
 //! Each proposing step has one **list**. It is a draft while the step is open, and fixed while the step's next completion is its
-//! current one. So a rework voids it without a write. The fixed actions of one making step are its **queue**.
+//! current one. So a rework voids it without a write. The fixed actions of one executing step are its **queue**.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +32,7 @@ pub struct Plan {
     pub(crate) lists: BTreeMap<u32, List>,
     /// The position of each work item's step and the place of its [`Shown`], by the item's number.
     pub(crate) shown: BTreeMap<u32, (u32, Pointer)>,
-    /// The progress of making actions, by the position of the making step.
+    /// The progress of making actions, by the position of the executing step.
     pub(crate) progress: BTreeMap<u32, Progress>,
     /// Only [`subjects`](crate::replay::questions::subjects) uses this and the next field.
     pub(crate) questions: BTreeMap<String, u64>,
@@ -62,10 +62,10 @@ pub(crate) struct Progress {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActionRow {
     pub(crate) proposed_in: u32,
-    pub(crate) made_in: u32,
+    pub(crate) executed_in: u32,
     /// The place of its latest proposal.
     pub(crate) proposed: Pointer,
-    /// The number of its last call in the making step.
+    /// The number of its last call in the executing step.
     pub(crate) call: Option<u32>,
     pub(crate) is_skipped: bool,
 }
@@ -166,12 +166,14 @@ impl Plan {
         fixed
     }
 
-    /// The fixed actions whose making step passes the test, in their order.
+    /// The fixed actions whose executing step passes the test, in their order.
     pub(crate) fn fixed_for(&self, facts: Facts<'_>, is_wanted: impl Fn(StepIndex) -> bool) -> Vec<u32> {
         let lists = self.fixed(facts);
         let actions = lists.iter().flat_map(|(_, list)| &list.actions);
-        let mut numbers: Vec<_> =
-            actions.filter(|(_, made_in)| is_wanted(*made_in as StepIndex)).map(|(number, _)| *number).collect();
+        let mut numbers: Vec<_> = actions
+            .filter(|(_, executed_in)| is_wanted(*executed_in as StepIndex))
+            .map(|(number, _)| *number)
+            .collect();
         // Two steps can propose the same call.
         if lists.len() > 1 {
             let mut seen = BTreeSet::new();
@@ -180,8 +182,8 @@ impl Plan {
         numbers
     }
 
-    pub(crate) fn queue(&self, facts: Facts<'_>, made_in: StepIndex) -> Vec<u32> {
-        self.fixed_for(facts, |step| step == made_in)
+    pub(crate) fn queue(&self, facts: Facts<'_>, executed_in: StepIndex) -> Vec<u32> {
+        self.fixed_for(facts, |step| step == executed_in)
     }
 
     /// A draft ends with its claim, unless it was submitted and a person judges it for a check. Returns whether one has ended.

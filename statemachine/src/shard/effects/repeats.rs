@@ -22,11 +22,11 @@ use crate::store::Fatal;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RepeatDecision {
     /// Make the call, with the key of these parts.
-    Make { identity: String, effect: u32 },
+    Execute { identity: String, effect: u32 },
     /// An equal earlier call, with this number, has a result.
     Repeat(u32),
     /// An equal earlier call, with this number, has no outcome.
-    Unsettled(u32),
+    Unreconciled(u32),
     /// The earlier call with this number has the same bound arguments and other free ones. Nobody can tell whether this one repeats it.
     Ambiguous(u32),
 }
@@ -46,7 +46,7 @@ impl RepeatDecision {
     }
 
     fn with_key_of(row: &CallRow) -> Self {
-        Self::Make { identity: row.identity.clone(), effect: row.effect }
+        Self::Execute { identity: row.identity.clone(), effect: row.effect }
     }
 }
 
@@ -78,7 +78,7 @@ fn plan(
             CallOutcome::Failed if is_meant || is_safe(old) => RepeatDecision::with_key_of(old),
             CallOutcome::Unknown if is_safe(old) => RepeatDecision::with_key_of(old),
             CallOutcome::Done | CallOutcome::Failed => RepeatDecision::Repeat(number),
-            CallOutcome::Unknown | CallOutcome::NotMade => RepeatDecision::Unsettled(number),
+            CallOutcome::Unknown | CallOutcome::NotExecuted => RepeatDecision::Unreconciled(number),
         };
     }
     for &(number, old) in others.into_iter().filter(|(_, old)| old.identity == new.identity) {
@@ -101,7 +101,7 @@ fn effects<'a>(calls: &'a Calls, new: &CallRow) -> Vec<(u32, &'a CallRow)> {
     let weight = |row: &CallRow| match row.outcome() {
         CallOutcome::Done => 2,
         CallOutcome::Unknown => 1,
-        CallOutcome::Failed | CallOutcome::NotMade => 0,
+        CallOutcome::Failed | CallOutcome::NotExecuted => 0,
     };
     let mut effects: Vec<(u32, &CallRow)> = Vec::new();
     let mut places = BTreeMap::new();
@@ -134,7 +134,7 @@ fn open_key<'a>(calls: &'a Calls, new: &CallRow, effects: &[(u32, &CallRow)]) ->
 
 fn with_new_key(calls: &Calls, new: &CallRow) -> RepeatDecision {
     let last = calls.rows.iter().filter(|old| old.identity == new.identity).map(|old| old.effect).max();
-    RepeatDecision::Make { identity: new.identity.clone(), effect: last.map_or(1, |last| last + 1) }
+    RepeatDecision::Execute { identity: new.identity.clone(), effect: last.map_or(1, |last| last + 1) }
 }
 
 /// The digests of the calls that the present claim was refused. An agent without tries gets the result of a repeat in such a refusal.

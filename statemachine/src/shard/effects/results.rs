@@ -1,6 +1,6 @@
 //! Reads the events and the results of calls from the journal.
 
-use quorate_proto::tools::{CallOutcome, CallResult, Settlement};
+use quorate_proto::tools::{CallOutcome, CallResult, Reconciliation};
 
 use crate::shard::run::event::{Event, ToolEvent};
 use crate::shard::run::head::Pointer;
@@ -21,8 +21,8 @@ pub(crate) fn result(journal: &Journal, revision: u64) -> Result<CallResult, Fat
 }
 
 pub(crate) fn result_of(event: ToolEvent) -> Result<CallResult, Fatal> {
-    if let ToolEvent::Settled { settlement: Settlement { note: text, .. }, .. }
-    | ToolEvent::MadeByHand { reference: text, .. } = event
+    if let ToolEvent::Reconciled { reconciliation: Reconciliation { note: text, .. }, .. }
+    | ToolEvent::ExecutedByHand { reference: text, .. } = event
     {
         return Ok(CallResult { outcome: CallOutcome::Done, text, is_cut: false });
     }

@@ -44,7 +44,7 @@ impl Takeover {
             let Some((by, at)) = decision else { continue };
             let mut actions = Vec::new();
             for number in fixed_before(facts, completion)? {
-                actions.extend((ActionRow::of(facts, number)?.made_in as StepIndex == step).then_some(number));
+                actions.extend((ActionRow::of(facts, number)?.executed_in as StepIndex == step).then_some(number));
             }
             let events = tool_events(facts, step, completion)?;
             let has_omitted_calls = events.iter().any(|event| matches!(event, ToolEvent::Omitted { .. }));
@@ -60,7 +60,7 @@ impl Takeover {
 
     /// Its effect, if the step could write and no action says what she has done. `step` is the id.
     pub(super) fn without_action(&self, step: &str, rules: &ToolRules) -> Option<EarlierEffect> {
-        let could_write = self.has_omitted_calls || rules.makes_actions(step);
+        let could_write = self.has_omitted_calls || rules.executes_actions(step);
         let effect = || EarlierEffect::CompletedStep { step: step.to_owned(), by: self.by.clone(), at: self.at };
         (self.is_voided && self.actions.is_empty() && could_write).then(effect)
     }

@@ -25,7 +25,8 @@ pub(crate) enum Waiver {
     /// The call with this idempotency key may go past the limit.
     Limit { name: String, key: String },
     /// The call of this object did not happen in another cluster. Without people: the run has recorded it as one of its calls.
-    Announcement { name: String, number: u32 },
+    #[serde(rename = "Announcement")]
+    IntentRecord { name: String, number: u32 },
     /// The actions of the step still fit the tool with this schema, and at its destination if that has moved.
     Schema { step: u32, attempt: usize, tool: String, schema: String },
     /// Nobody has made the open actions of the step by hand. Only questions from below feature level 7 ask for it.
@@ -139,9 +140,9 @@ impl Waivers {
     }
 
     /// The highest number among the objects with this name that people have accepted.
-    pub(crate) fn last_announcement(&self, wanted: &str) -> Option<(u32, &Granted)> {
+    pub(crate) fn last_intent_record(&self, wanted: &str) -> Option<(u32, &Granted)> {
         let numbered = self.0.iter().filter_map(|granted| {
-            let Waiver::Announcement { name, number } = &granted.waiver else { return None };
+            let Waiver::IntentRecord { name, number } = &granted.waiver else { return None };
             (name == wanted).then_some((*number, granted))
         });
         numbered.max_by_key(|(number, _)| *number)
@@ -169,8 +170,8 @@ pub(crate) fn asked_for(question: &Question, Place { step, attempt, level }: Pla
         Question::StoppedCall(stopped) => {
             let waiver = |cause: &StopCause| match cause {
                 StopCause::Limit { name, .. } => Waiver::Limit { name: name.clone(), key: stopped.key.clone() },
-                StopCause::Announcement { name, number, .. } => {
-                    Waiver::Announcement { name: name.clone(), number: *number }
+                StopCause::IntentRecord { name, number, .. } => {
+                    Waiver::IntentRecord { name: name.clone(), number: *number }
                 }
             };
             stopped.causes.iter().map(waiver).collect()

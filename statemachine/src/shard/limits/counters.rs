@@ -76,7 +76,7 @@ pub(super) fn resolve(store: &mut dyn Store, fates: &[(UseId, Hold, Fate)]) -> R
         match fate {
             Fate::Open => {}
             Fate::Counts => store.delete(key.encode()),
-            Fate::NotMade => remove(store, id)?,
+            Fate::NotExecuted => remove(store, id)?,
         }
     }
     Ok(Ok(Reply::Done))

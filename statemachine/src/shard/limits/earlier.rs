@@ -110,14 +110,14 @@ impl EarlierCalls<'_> {
         let change = facts.journal.row(revision)?;
         let Some((step, event)) = call_index::tool_event(&change) else { return Ok(()) };
         let (ToolEvent::Begun { number, call, rule: recorded, .. }
-        | ToolEvent::MadeByHand { number, call, rule: recorded, .. }) = event
+        | ToolEvent::ExecutedByHand { number, call, rule: recorded, .. }) = event
         else {
             return Ok(());
         };
         let calls = Calls::of_call(self.store, run, step, *number)?;
         let Some(row) = calls.get(*number).filter(|row| row.counts_for_limits()) else { return Ok(()) };
         let action = row.details.action;
-        let by_hand = action.filter(|_| row.state() == CallState::MadeByHand);
+        let by_hand = action.filter(|_| row.state() == CallState::ExecutedByHand);
         let identity = by_hand.map_or_else(|| row.key(), |action| late::identity_by_hand(run, action));
         // No claim has the number 0, so any reservation replaces this one.
         let hold = action.filter(|_| !row.state().is_done()).map(|action| Hold { run, action, claim: 0 });

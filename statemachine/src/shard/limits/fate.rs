@@ -1,7 +1,7 @@
 //! Tells a counter what has become of a reservation.
 //!
 //! A reservation is good only for the claim that made it, and a claim that has ended never returns. So no clock and no fence is needed:
-//! once this says that the call was not made, only a person or a late outcome changes that. It then counts as a [late use](super::late).
+//! once this says that the call was not executed, only a person or a late outcome changes that. It then counts as a [late use](super::late).
 
 use agentprocess::StepIndex;
 use quorate_proto::call_state::CallState;
@@ -18,7 +18,7 @@ use crate::store::{Fatal, Read};
 
 pub(super) fn of(store: &dyn Read, definitions: &Definitions, hold: Hold) -> Result<Fate, Fatal> {
     let Hold { run, action: number, claim } = hold;
-    // The run is deleted, so nobody can show that its call was not made.
+    // The run is deleted, so nobody can show that its call was not executed.
     let Some(head) = read::any_head(store, run)? else { return Ok(Fate::Counts) };
     let (definition, journal) = (definitions.of(store, &head)?, Journal::new(store, run));
     let facts = Facts::stored(&definition.process, &head, &journal);
@@ -29,14 +29,14 @@ pub(super) fn of(store: &dyn Read, definitions: &Definitions, hold: Hold) -> Res
             CallState::Done | CallState::Happened | CallState::WrittenOff => Fate::Counts,
             CallState::Failed if has_ended => Fate::Counts,
             CallState::Failed | CallState::Unknown => Fate::Open,
-            // What a person has made by hand has a use of its own.
-            CallState::MadeByHand | CallState::NotMade | CallState::Denied => Fate::NotMade,
+            // What a person has executed by hand has a use of its own.
+            CallState::ExecutedByHand | CallState::NotExecuted | CallState::Denied => Fate::NotExecuted,
         });
     }
-    let present = head.steps[action.made_in as StepIndex].claim.as_ref();
+    let present = head.steps[action.executed_in as StepIndex].claim.as_ref();
     let can_begin = !has_ended && present.is_some_and(|present| present.number == claim);
     // A person has said that it did not happen, but its agent can still report that it did.
-    let calls = action.call.map(|last| Calls::of_call(store, run, action.made_in, last)).transpose()?;
+    let calls = action.call.map(|last| Calls::of_call(store, run, action.executed_in, last)).transpose()?;
     let is_retried = !has_ended && !action.is_skipped && calls.is_some_and(|of| of.rows.iter().any(CallRow::is_freed));
-    Ok(if can_begin || is_retried { Fate::Open } else { Fate::NotMade })
+    Ok(if can_begin || is_retried { Fate::Open } else { Fate::NotExecuted })
 }

@@ -59,7 +59,7 @@ fn probes(change: &Change, rules: &RunRules, item: u32, reader: &Caller) -> Resu
     let mut probes = Vec::new();
     for number in shown.actions.into_iter().filter(|_| !head.test) {
         let Action { row, call, .. } = Action::of(facts, number)?;
-        let step = row.made_in as StepIndex;
+        let step = row.executed_in as StepIndex;
         let rule = rules.controls.tools.rule(&process.steps[step].id, &call.tool).and_then(ToolRule::action);
         let (Some(rule), EffectState::Open) = (rule, EffectState::of(facts, &row)?) else { continue };
         let is_tier = rule.tier(&process.steps[approval].id).is_some();

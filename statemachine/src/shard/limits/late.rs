@@ -65,7 +65,7 @@ pub(crate) fn count_open_actions(change: &mut Change, step: StepIndex) -> Result
     Ok(())
 }
 
-/// Counts an action that was made by hand. Its use differs from that of an agent's call, or a rework could call without asking the limit.
+/// Counts an action that was executed by hand. Its use differs from that of an agent's call, or a rework could call without asking the limit.
 pub(crate) fn count_by_hand(change: &mut Change, step: StepIndex, number: u32) -> Result<(), Fatal> {
     let facts = Facts::of(change);
     let call = Effect::of(facts, number)?.call;

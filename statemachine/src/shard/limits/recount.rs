@@ -56,7 +56,7 @@ fn put(store: &mut dyn Store, org: &str, process: &str, row: RecountRow) {
 pub fn changed_limits(old: &ToolRules, new: &ToolRules) -> BTreeSet<String> {
     let mut changed = BTreeSet::new();
     for bound in new.actions() {
-        let before = old.rule(bound.made_in, bound.tool).and_then(|rule| rule.action());
+        let before = old.rule(bound.executed_in, bound.tool).and_then(|rule| rule.action());
         let is_known =
             |new: &BoundLimit<'_>| before.into_iter().flat_map(BoundLimit::all).any(|old| new.counts_like(old));
         changed.extend(BoundLimit::all(bound.action).filter(|new| !is_known(new)).map(|new| new.name.to_owned()));

@@ -19,7 +19,7 @@ use crate::store::{Fatal, Read};
 /// larger inputs afterwards, for the rows that it shows.
 const INPUTS_BYTES_MAX: u64 = 4096;
 
-/// The inputs of a run from [`runs_page`], without the secrets of a held call.
+/// The inputs of a run from [`runs_page`], without the secrets of a pending call.
 pub fn run_inputs(store: &dyn Read, run: RunId) -> Result<Object, Fatal> {
     let mut inputs = data::inputs(&Journal::new(store, run))?;
     if pending_call(&inputs).is_some() {

@@ -94,7 +94,7 @@ pub fn input_rows(org: &str, place: RunsKey, inputs: &Object, has_terms: bool) -
     rows(org, place, words)
 }
 
-/// The arguments of a held call can have secrets. The others are indexed with its proposal.
+/// The arguments of a pending call can have secrets. The others are indexed with its proposal.
 pub(crate) fn without_arguments(inputs: &Object) -> Object {
     let mut rest = inputs.clone();
     rest.remove(PendingCallInputs::ARGUMENTS);

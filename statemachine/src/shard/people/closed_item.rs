@@ -62,8 +62,8 @@ pub fn closed_item(
 fn special_answer(event: &Event) -> Option<(Closing, &str)> {
     if let Event::Answered { answer, .. } = event {
         let given = &answer.0;
-        let closing = if given.needs_second_person { Closing::Answered } else { Closing::MadeByHand };
-        return (given.needs_second_person || given.answer == Answer::MadeByHand).then_some((closing, &given.note));
+        let closing = if given.needs_second_person { Closing::Answered } else { Closing::ExecutedByHand };
+        return (given.needs_second_person || given.answer == Answer::ExecutedByHand).then_some((closing, &given.note));
     }
     if let Some(amendment) = event.amendment() {
         let closing = if amendment.correction.is_some() { Closing::Corrected } else { Closing::LeftOut };

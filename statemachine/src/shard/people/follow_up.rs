@@ -101,7 +101,7 @@ pub(crate) fn update(change: &mut Change, before: &Head, writes: &mut WriteBatch
     for event in change.journal.pending.iter().flat_map(|(_, row)| &row.events) {
         new.add_event(store, before, event)?;
         if let Event::Tool { step, event } = event
-            && let ToolEvent::Ended { number, .. } | ToolEvent::Settled { number, .. } = **event
+            && let ToolEvent::Ended { number, .. } | ToolEvent::Reconciled { number, .. } = **event
         {
             let key = Calls::of_call(store, run, *step, number)?.key();
             let calls = Calls::decode(run, *step, writes.get(&key))?;

@@ -10,7 +10,7 @@ use agentprocess::json::{Object, Value};
 use agentprocess::{Process, StepIndex, StepKind};
 use quorate_proto::bindings::RunRules;
 use quorate_proto::question::Question;
-use quorate_proto::shard::{Action, Decision, Write};
+use quorate_proto::shard::{Decision, Write, WriteAction};
 use quorate_proto::views::HeldRule;
 use quorate_proto::{Caller, Grant, WorkItemId, share_name};
 use quorate_views::{Fields, Raw};
@@ -282,7 +282,7 @@ pub(crate) fn record_rule(change: &mut Change, step: StepIndex, decider: &Caller
 /// What the journal lacks about a caller: the person behind an assistant, or the address of a person who decides.
 pub(crate) fn new_aliases(change: &Change, write: &Write) -> Result<Option<Vec<String>>, Fatal> {
     let (Change { store, head, .. }, caller) = (change, &write.caller);
-    let approves = matches!(&write.action, Action::Decide(it) if matches!(it.decision, Decision::Approved { .. } | Decision::ApprovedAmong { .. } | Decision::LeftOut { .. }));
+    let approves = matches!(&write.action, WriteAction::Decide(it) if matches!(it.decision, Decision::Approved { .. } | Decision::ApprovedAmong { .. } | Decision::LeftOut { .. }));
     let mut names: Vec<&str> = Vec::new();
     if head.revision == 1 {
         names.extend(caller.acts_for());
@@ -293,7 +293,8 @@ pub(crate) fn new_aliases(change: &Change, write: &Write) -> Result<Option<Vec<S
         }
     } else if approves && compares_approvers(*store, head)? {
         names.extend(caller.person.as_deref());
-    } else if let Action::Submit { .. } | Action::SubmitAndTake { .. } | Action::Decide(_) = write.action {
+    } else if let WriteAction::Submit { .. } | WriteAction::SubmitAndTake { .. } | WriteAction::Decide(_) = write.action
+    {
         names.extend(
             caller.person.as_deref().into_iter().chain(caller.acts_for()).chain(caller.id.strip_prefix(ASSISTANT)),
         );

@@ -109,7 +109,7 @@ fn of_definition(action: u32, tool: &str, doubt: DefinitionDoubt) -> Vec<String>
 
 fn of_stopped_call(stopped: &StoppedCall) -> Vec<String> {
     let mut lines = notes::stopped_call(stopped);
-    // Each form of a value has its own announcement.
+    // Each form of a value has its own intent record.
     lines.dedup();
     if let Some(person) = stopped.first_person.last() {
         lines
@@ -121,7 +121,7 @@ fn of_stopped_call(stopped: &StoppedCall) -> Vec<String> {
 fn choices(stopped: &StoppedCall) -> String {
     let closed = stopped.causes.iter().find_map(|cause| match cause {
         StopCause::Limit { name, allowed_by: Some(AllowedBy::Nobody), .. } => Some(name),
-        StopCause::Limit { .. } | StopCause::Announcement { .. } => None,
+        StopCause::Limit { .. } | StopCause::IntentRecord { .. } => None,
     });
     closed.map_or_else(|| CHOICES.to_owned(), |name| format!("Nobody may let a call go past the limit {name}."))
 }

@@ -25,7 +25,7 @@ const OF_ITEMS: [Answer; 11] = [
     Answer::Reject,
     Answer::Return,
     Answer::Skip,
-    Answer::MadeByHand,
+    Answer::ExecutedByHand,
     Answer::Complete,
     Answer::Fail,
     Answer::Reassign,

@@ -82,10 +82,10 @@ impl PendingQuestion {
         match (answer, action) {
             (Answer::Skip, Some(action)) => Ok(self.question.as_ref().is_some_and(Question::can_skip)
                 && Ledger::of(Facts::of(change))?.can_skip(self.step, action)?),
-            (Answer::MadeByHand, Some(action)) => by_hand::is_possible(change, self.step, action),
+            (Answer::ExecutedByHand, Some(action)) => by_hand::is_possible(change, self.step, action),
             (Answer::LeaveOut, _) => Ok(amendable()?.is_some_and(|item| item.can_leave_out())),
             (Answer::Correct, _) => amendable()?.map_or(Ok(false), |item| item.can_correct(Facts::of(change))),
-            _ => Ok(!matches!(answer, Answer::Skip | Answer::MadeByHand)),
+            _ => Ok(!matches!(answer, Answer::Skip | Answer::ExecutedByHand)),
         }
     }
 }
@@ -94,7 +94,7 @@ fn kind_of_call(row: &CallRow) -> QuestionKind {
     match row.outcome() {
         CallOutcome::Done => QuestionKind::DoneCall,
         CallOutcome::Failed => QuestionKind::FailedCall,
-        CallOutcome::Unknown | CallOutcome::NotMade => QuestionKind::UnknownCall,
+        CallOutcome::Unknown | CallOutcome::NotExecuted => QuestionKind::UnknownCall,
     }
 }
 
@@ -108,8 +108,8 @@ fn kind_of_item(change: &Change, step: StepIndex) -> Result<QuestionKind, Fatal>
         return Ok(QuestionKind::UnsureCheck);
     }
     let calls = Calls::in_change(change, step)?;
-    let mut unsettled = calls.rows.iter().filter(|row| row.details.is_unsettled).map(kind_of_call);
-    if let Some(kind) = unsettled.find(|kind| *kind != QuestionKind::DoneCall) {
+    let mut unreconciled = calls.rows.iter().filter(|row| row.details.is_unreconciled).map(kind_of_call);
+    if let Some(kind) = unreconciled.find(|kind| *kind != QuestionKind::DoneCall) {
         return Ok(kind);
     }
     let mut queue = if change.head.test { Vec::new() } else { Plan::of(facts)?.queue(facts, step) };

@@ -296,7 +296,7 @@ fn stopping_limits<'a>(
         rules.controls.tools.rule(&change.process().steps[pending.step].id, &stopped.tool).and_then(ToolRule::action);
     let limits = stopped.causes.iter().filter_map(|cause| match cause {
         StopCause::Limit { name, .. } => Some((name, rule.and_then(|rule| rule.limits.get(name)))),
-        StopCause::Announcement { .. } => None,
+        StopCause::IntentRecord { .. } => None,
     });
     limits.collect()
 }

@@ -125,7 +125,7 @@ const REASSIGN: Row = (Answer::Reassign, &[ManagerOrOnlyAssignee]);
 const RETRY: Row = (Answer::Return, &[Assignee]);
 const RETRY_SEVERAL: Row = (Answer::ReturnSeveral, &[Manager]);
 const SKIP: Row = (Answer::Skip, CHANGE);
-const BY_HAND: Row = (Answer::MadeByHand, CHANGE);
+const BY_HAND: Row = (Answer::ExecutedByHand, CHANGE);
 const COMPLETE: Row = (Answer::Complete, CHANGE);
 const HAPPENED: Row = (Answer::Happened, &[Manager, Protection]);
 const RETURN_RESTORED: Row = (Answer::Return, &[Assignee, Manager, FourEyes, Protection, NotChooser, Shown]);
@@ -170,7 +170,7 @@ pub fn rows(question: QuestionKind) -> &'static [Row] {
             FAIL,
             REASSIGN,
         ],
-        QuestionKind::Announcement
+        QuestionKind::IntentRecord
         | QuestionKind::ChangedTool
         | QuestionKind::PassedOverAction
         | QuestionKind::ExpiredApproval => &[(Answer::Return, RELEASE), SKIP, BY_HAND, COMPLETE, FAIL, REASSIGN],
@@ -290,7 +290,7 @@ fn act(answer: Answer) -> &'static str {
         | Answer::Reject
         | Answer::LeaveOut
         | Answer::Correct
-        | Answer::MadeByHand
+        | Answer::ExecutedByHand
         | Answer::Complete
         | Answer::Fail
         | Answer::Reassign => "gives this answer",

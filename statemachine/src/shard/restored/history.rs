@@ -108,21 +108,21 @@ impl History {
         let call =
             |store, number| Calls::of_call(store, sources.head.run, step, number).map(|of| of.get(number).cloned());
         if let ToolEvent::Begun { number, call: ToolCall { tool, .. }, key, .. } = event
-            && call(sources.later, *number)?.is_none_or(|row| row.outcome() != CallOutcome::NotMade)
+            && call(sources.later, *number)?.is_none_or(|row| row.outcome() != CallOutcome::NotExecuted)
         {
             let called = format!("called {tool} at {at}, with the idempotency key {key}");
             self.items.push((UndoneKind::ToolCall, *at, format!("{id}: {tool}, idempotency key {key}")));
             self.acts.push(format!("{id}: {called}"));
             self.doubt(id, &called);
         }
-        if let ToolEvent::MadeByHand { call: ToolCall { tool, .. }, .. } = event {
+        if let ToolEvent::ExecutedByHand { call: ToolCall { tool, .. }, .. } = event {
             let text = format!("an action of {tool} was made by hand by {by}");
             self.items.push((UndoneKind::Decision, *at, format!("{id}: {text}")));
             self.acts.push(format!("{id}: {text} at {at}"));
             self.doubt(id, &format!("{text} at {at}"));
         }
-        if let ToolEvent::Settled { number, settlement, .. } = event {
-            let text = format!("{id}: call {number}: {}, by {by}", settlement.answer.as_str());
+        if let ToolEvent::Reconciled { number, reconciliation, .. } = event {
+            let text = format!("{id}: call {number}: {}, by {by}", reconciliation.answer.as_str());
             self.acts.push(format!("{text} at {at}"));
             self.items.push((UndoneKind::Decision, *at, text));
         }
@@ -137,7 +137,7 @@ impl History {
             self.items.push((UndoneKind::Decision, *at, text));
         }
         // The restored run would make this call again.
-        if let ToolEvent::Settled { number, tool, .. } | ToolEvent::Ended { number, tool, .. } = event
+        if let ToolEvent::Reconciled { number, tool, .. } | ToolEvent::Ended { number, tool, .. } = event
             && call(sources.restored, *number)?.is_some_and(|row| !row.counts())
             && call(sources.later, *number)?.is_some_and(|row| row.counts())
         {

@@ -5,12 +5,12 @@
 //! run in the [`table`], and cancels it again or confirms it. A confirmation ends the doubts.
 //!
 //! If the backup knows that a step has acted, its doubt *needs a check*. No confirmation ends it: a person answers that step's work item.
-//! The calls that [`announcements`] finds are asked about first. If they happened, and the step has no other action, it goes on.
+//! The calls that [`intent_records`] finds are asked about first. If they happened, and the step has no other action, it goes on.
 
-pub mod announcements;
 pub mod compare;
 mod doubt;
 mod history;
+pub mod intent_records;
 pub(crate) mod lost;
 pub(crate) mod table;
 
@@ -24,9 +24,9 @@ use serde::{Deserialize, Serialize};
 
 pub use self::doubt::Doubt;
 pub use self::table::count_waiting;
-use super::effects::announced;
 use super::effects::calls::Calls;
 use super::effects::effect::EffectState;
+use super::effects::foreign_intent;
 use super::effects::plan::{ActionRow, Plan};
 use super::questions::ask::ask;
 use super::run::change::Change;
@@ -141,16 +141,16 @@ pub(super) fn escalate_doubts(change: &mut Change, is_new: bool) -> Result<(), F
 }
 
 fn ask_about(change: &mut Change, step: StepIndex, doubt: &Doubt) -> Result<(), Fatal> {
-    match announced::open_question(&Calls::in_change(change, step)?) {
+    match foreign_intent::open_question(&Calls::in_change(change, step)?) {
         Some(question) => ask(change, step, question),
-        None if is_settled(change, step)? => Ok(()),
+        None if is_reconciled(change, step)? => Ok(()),
         None => ask(change, step, doubt.question()),
     }
 }
 
 /// Whether a person has said that a call of the step happened, and the step has nothing left to write. Its doubt stays, since a rework
 /// can give it new actions.
-fn is_settled(change: &Change, step: StepIndex) -> Result<bool, Fatal> {
+fn is_reconciled(change: &Change, step: StepIndex) -> Result<bool, Fatal> {
     let calls = Calls::in_change(change, step)?;
     if calls.rows.iter().all(|row| row.state() != CallState::Happened) || !replay::QUESTIONS.applies(change.store)? {
         return Ok(false);

@@ -6,7 +6,7 @@ use quorate_proto::views::{DoubtedStep, WaitingRun};
 use quorate_proto::{Caller, Page, RestoredFilter, RunId, WorkKey, WorkListItem, codec};
 use quorate_views::View;
 
-use super::{Doubts, confirmed_steps, is_settled, lost};
+use super::{Doubts, confirmed_steps, is_reconciled, lost};
 use crate::digest::key_after;
 use crate::shard::access::RunVisibility;
 use crate::shard::lists::search;
@@ -20,7 +20,7 @@ use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
 use crate::shard::storage::keys::{Key, Tag};
 use crate::shard::storage::read;
-use crate::shard::tools::unsettled;
+use crate::shard::tools::unreconciled;
 use crate::store::{Fatal, Read};
 
 const ROWS_PER_SCAN: usize = 256;
@@ -58,7 +58,7 @@ pub(crate) fn page(
             };
             let Some(head) = read::head(store, org, run)?.filter(is_listed) else { continue };
             let change = Change::open(store, definitions, head, at)?;
-            let doubts = without_settled_steps(&change, codec::decode(row)?)?;
+            let doubts = without_reconciled_steps(&change, codec::decode(row)?)?;
             if doubts.steps.is_empty() {
                 continue;
             }
@@ -81,7 +81,7 @@ pub fn count_waiting(store: &dyn Read, limit: usize, at: Timestamp) -> Result<us
         let Some(Key::Doubts { run }) = Key::decode(&key) else { continue };
         let Some(head) = read::any_head(store, run)? else { continue };
         let change = Change::open(store, &definitions, head, at)?;
-        count += usize::from(!without_settled_steps(&change, codec::decode(&row)?)?.steps.is_empty());
+        count += usize::from(!without_reconciled_steps(&change, codec::decode(&row)?)?.steps.is_empty());
         if count == limit {
             break;
         }
@@ -89,9 +89,11 @@ pub fn count_waiting(store: &dyn Read, limit: usize, at: Timestamp) -> Result<us
     Ok(count)
 }
 
-fn without_settled_steps(change: &Change, mut doubts: Doubts) -> Result<Doubts, Fatal> {
+fn without_reconciled_steps(change: &Change, mut doubts: Doubts) -> Result<Doubts, Fatal> {
     for (index, step) in change.process().steps.iter().enumerate() {
-        if doubts.steps.contains_key(&step.id) && change.head.steps[index].item.is_none() && is_settled(change, index)?
+        if doubts.steps.contains_key(&step.id)
+            && change.head.steps[index].item.is_none()
+            && is_reconciled(change, index)?
         {
             doubts.steps.remove(&step.id);
         }
@@ -111,7 +113,7 @@ fn item(
         run: search::item(store, definitions, head, at)?.item,
         key: lost::business_key(store, head, &Journal::new(store, head.run))?,
         steps: steps.collect(),
-        unknown_calls: unsettled::keys(store, head)?.len().try_into().unwrap_or(u32::MAX),
+        unknown_calls: unreconciled::keys(store, head)?.len().try_into().unwrap_or(u32::MAX),
         backup: doubts.facts(),
         refused: reader.map(|reader| refusal(change, doubts, reader)).transpose()?.into(),
     };

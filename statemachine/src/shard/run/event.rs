@@ -7,7 +7,7 @@ use quorate_proto::bindings::Principal;
 use quorate_proto::codec::Named;
 use quorate_proto::comment::Comment;
 use quorate_proto::question::{GivenAnswer, Question};
-use quorate_proto::tools::{CallResult, Settlement, ToolCall, ToolRules};
+use quorate_proto::tools::{CallResult, Reconciliation, ToolCall, ToolRules};
 use quorate_proto::views::AuditAct;
 use quorate_proto::{Attempt, ClientInfo, Report};
 use serde::{Deserialize, Serialize};
@@ -202,10 +202,10 @@ pub enum ToolEvent {
         tool: String,
     },
     /// This can come after the end of the run. It changes nothing if it needs a second person.
-    Settled {
+    Reconciled {
         number: u32,
         tool: String,
-        settlement: Settlement,
+        reconciliation: Reconciliation,
         needs_second_person: bool,
     },
     /// The step has completed although no call of this tool is done.
@@ -222,7 +222,7 @@ pub enum ToolEvent {
         action: u32,
         call: ToolCall,
         copy: u32,
-        made_in: String,
+        executed_in: String,
         schema: Option<String>,
     },
     Withdrawn {
@@ -241,7 +241,7 @@ pub enum ToolEvent {
         note: String,
     },
     /// `Begun` for an action that a person has made outside of Quorate. `reference` is its result.
-    MadeByHand {
+    ExecutedByHand {
         number: u32,
         call: ToolCall,
         key: String,

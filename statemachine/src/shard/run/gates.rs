@@ -36,8 +36,8 @@ impl Facts<'_> {
     }
 
     fn applies(self, need: &Need) -> Result<bool, Fatal> {
-        if let Some(made_in) = judge::judged_step(self, need) {
-            return judge::needs_approval(self, made_in, &need.approval);
+        if let Some(executed_in) = judge::judged_step(self, need) {
+            return judge::needs_approval(self, executed_in, &need.approval);
         }
         for comparison in &need.condition.0 {
             let is_known = comparison.relation != Relation::Exists || self.was_asked_for(&comparison.path);
@@ -50,8 +50,8 @@ impl Facts<'_> {
 
     /// Why a need applies, with one sentence for each comparison. `None` if it does not.
     pub(crate) fn reasons(self, need: &Need) -> Result<Option<Vec<String>>, Fatal> {
-        if let Some(made_in) = judge::judged_step(self, need) {
-            return judge::explain(self, made_in, &need.approval);
+        if let Some(executed_in) = judge::judged_step(self, need) {
+            return judge::explain(self, executed_in, &need.approval);
         }
         let reasons = need.condition.0.iter().map(|comparison| self.judge(comparison, Comparison::explain));
         self.applies(need)?.then(|| reasons.collect()).transpose()

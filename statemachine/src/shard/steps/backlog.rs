@@ -10,7 +10,7 @@ use super::give_backs;
 use super::stuck::Failures;
 use crate::key_bytes::after_prefix;
 use crate::shard::storage::keys::{Key, Tag};
-use crate::shard::storage::ranges::{ready_range, stuck_range, unsettled_range};
+use crate::shard::storage::ranges::{ready_range, stuck_range, unreconciled_range};
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
@@ -39,13 +39,13 @@ pub struct Backlog {
     pub oldest: Option<Timestamp>,
     /// The number of stuck steps for each cause, in the order of [`StuckCause::ALL`].
     pub stuck: [u64; StuckCause::ALL.len()],
-    pub unsettled_calls: u64,
+    pub unreconciled_calls: u64,
 }
 
 impl Backlog {
     pub fn add(&mut self, other: &Self) {
         self.ready += other.ready;
-        self.unsettled_calls += other.unsettled_calls;
+        self.unreconciled_calls += other.unreconciled_calls;
         self.oldest = self.oldest.into_iter().chain(other.oldest).min();
         for (sum, count) in self.stuck.iter_mut().zip(other.stuck) {
             *sum += count;
@@ -71,7 +71,7 @@ impl Backlogs {
                 self.add_stuck(store, &org)?;
             }
             self.add_ready(store, &org, &process)?;
-            self.add_unsettled_calls(store, &org, &process)?;
+            self.add_unreconciled_calls(store, &org, &process)?;
             last = Some((org, process));
         }
         Ok(())
@@ -90,10 +90,10 @@ impl Backlogs {
         Ok(())
     }
 
-    fn add_unsettled_calls(&mut self, store: &dyn Read, org: &str, process: &str) -> Result<(), Fatal> {
-        let count = store.scan(unsettled_range(org, process, None), false, READY.after(self.call_rows_read))?.len();
+    fn add_unreconciled_calls(&mut self, store: &dyn Read, org: &str, process: &str) -> Result<(), Fatal> {
+        let count = store.scan(unreconciled_range(org, process, None), false, READY.after(self.call_rows_read))?.len();
         self.call_rows_read += count;
-        self.by_process.entry((org.to_owned(), process.to_owned())).or_default().unsettled_calls += count as u64;
+        self.by_process.entry((org.to_owned(), process.to_owned())).or_default().unreconciled_calls += count as u64;
         Ok(())
     }
 

@@ -32,7 +32,7 @@ use crate::shard::storage::index::index_form;
 use crate::shard::storage::keys::Key;
 use crate::shard::storage::ranges::{
     all_group_items, all_inboxes, item_range, items_by_process, ready_by_process, ready_range, stuck_range,
-    undated_range, unsettled_by_process, unsettled_range,
+    undated_range, unreconciled_by_process, unreconciled_range,
 };
 use crate::shard::storage::read;
 use crate::shard::tools::for_people;
@@ -210,7 +210,7 @@ fn read_rows(
     (after, limit): (Option<&WorkKey>, usize),
 ) -> Result<Rows, Fatal> {
     // These lists have many ranges, and skip none of their rows.
-    let rows_max = if matches!(list, StuckList::Undecided { .. } | StuckList::UnsettledCalls { .. }) {
+    let rows_max = if matches!(list, StuckList::Undecided { .. } | StuckList::UnreconciledCalls { .. }) {
         limit + 1
     } else {
         ROWS_PER_PAGE_MAX
@@ -224,7 +224,7 @@ fn read_rows(
                 Key::Stuck { place, .. }
                 | Key::Item { place, .. }
                 | Key::Inbox { place, .. }
-                | Key::UnsettledCall { place, .. }
+                | Key::UnreconciledCall { place, .. }
                 | Key::Ready { place, .. },
             ) = Key::decode(&key)
             else {
@@ -278,11 +278,11 @@ fn ranges(
             }
             ranges
         }
-        StuckList::UnsettledCalls { process: only } => {
-            let mut processes = processes_in(store, &unsettled_by_process(org))?;
+        StuckList::UnreconciledCalls { process: only } => {
+            let mut processes = processes_in(store, &unreconciled_by_process(org))?;
             processes.retain(|process| only.as_ref().is_none_or(|only| only == process));
             processes.retain(|process| sight.is_none_or(|sight| sight.shows(process)));
-            processes.iter().map(|process| unsettled_range(org, process, after)).collect()
+            processes.iter().map(|process| unreconciled_range(org, process, after)).collect()
         }
         StuckList::Undecided { .. } => {
             assignees(store, org)?.iter().map(|one| undated_range(org, one, after)).collect()
@@ -355,7 +355,7 @@ fn item(
             .set("event", unawaited::view(store, &definition.process, &head, event)?);
     }
     crate::shard::tools::view::add_counts(&mut fields, store, place.run, place.position)?;
-    if matches!(list, StuckList::UnsettledCalls { .. }) {
+    if matches!(list, StuckList::UnreconciledCalls { .. }) {
         fields.set("calls", for_people::at_place(store, definitions, &head, place, at)?);
     }
     fields.set("handoff", handoff(&state.handoff, &journal)?.into_json());

@@ -44,7 +44,7 @@ pub fn rows(head: &Head) -> BTreeSet<Vec<u8>> {
     keys
 }
 
-/// The row by which retention finds a run. A run with an unsettled tool call does not have it.
+/// The row by which retention finds a run. A run with an unreconciled tool call does not have it.
 pub(crate) fn ended_key(head: &Head) -> Option<Key> {
     let ended = head.ended.as_ref().filter(|_| !head.legal_hold)?;
     Some(Key::Ended { org: head.org.clone(), process: head.process.clone(), at: ended.at, run: head.run })

@@ -153,7 +153,7 @@ rows! {
     0x40 Plain RunList { org: String, facet: Facet, place: RunsKey },
     /// Run and revision of an entry of the audit log (`(RunId, u64)`).
     0x41 Plain Audit { org: String, place: AuditKey },
-    /// The index of ended runs without a legal hold and without an unsettled call. Its rows are empty.
+    /// The index of ended runs without a legal hold and without an unreconciled call. Its rows are empty.
     0x42 Plain Ended { org: String, process: String, at: Timestamp, run: RunId },
     /// An empty row: the run has a legal hold.
     0x43 Plain LegalHold { run: RunId },
@@ -164,7 +164,7 @@ rows! {
     /// The last run that got its `Readers` (`Option<RunsKey>`).
     0x46 Plain ReaderBackfill { org: String, process: String },
     /// An empty row for a call that waits for a person, by the time at which it began.
-    0x47 Queue UnsettledCall { org: String, process: String, place: WorkKey, number: u32 },
+    0x47 Queue UnreconciledCall { org: String, process: String, place: WorkKey, number: u32 },
     /// The size of a run's events about tool calls (`u64`).
     0x48 Rare CallBytes { run: RunId },
     /// The `Plan` of a run with actions, or with approvals that have shown calls.

@@ -76,12 +76,12 @@ pub fn stuck_range(org: &str, cause: StuckCause, after: Option<&WorkKey>) -> Ran
 }
 
 /// The calls of a process that wait for a person, after `after`, the oldest first.
-pub(crate) fn unsettled_range(org: &str, process: &str, after: Option<&WorkKey>) -> Range<Vec<u8>> {
-    work_range(unsettled_by_process(org).text(process), after)
+pub(crate) fn unreconciled_range(org: &str, process: &str, after: Option<&WorkKey>) -> Range<Vec<u8>> {
+    work_range(unreconciled_by_process(org).text(process), after)
 }
 
-pub(crate) fn unsettled_by_process(org: &str) -> Writer {
-    Tag::UnsettledCall.prefix().text(org)
+pub(crate) fn unreconciled_by_process(org: &str) -> Writer {
+    Tag::UnreconciledCall.prefix().text(org)
 }
 
 /// Open work items of all groups after a group.

@@ -13,7 +13,7 @@ use crate::shard::request_ids::run_keys;
 use crate::shard::run::fold::fold_rows;
 use crate::shard::run::head::Head;
 use crate::shard::run::journal::Journal;
-use crate::shard::tools::unsettled;
+use crate::shard::tools::unreconciled;
 use crate::store::{Fatal, Read};
 
 /// What a shard contains.
@@ -39,7 +39,7 @@ pub fn verify(shard: &dyn Read) -> Result<Contents, Fatal> {
         contents.runs += 1;
         verify_run(shard, &codec::decode(head)?)
     })?;
-    for_each(shard, Tag::UnsettledCall.all(), |key, _| verify_unsettled_call(shard, key))?;
+    for_each(shard, Tag::UnreconciledCall.all(), |key, _| verify_unreconciled_call(shard, key))?;
     for tag in [Tag::ListedCall, Tag::CallList] {
         for_each(shard, tag.all(), |key, _| crate::shard::call_index::rows::verify(shard, key))?;
     }
@@ -78,7 +78,7 @@ fn verify_run(shard: &dyn Read, head: &Head) -> Result<(), Fatal> {
     if !readers::is_intact(shard, head)? {
         return Err(Fatal(format!("the readers of run {} differ from its journal", head.run)));
     }
-    for key in unsettled::index_rows(shard, head)? {
+    for key in unreconciled::index_rows(shard, head)? {
         if shard.get(&key)?.is_none() {
             return Err(Fatal(format!("run {} is missing in a list", head.run)));
         }
@@ -86,10 +86,10 @@ fn verify_run(shard: &dyn Read, head: &Head) -> Result<(), Fatal> {
     Ok(())
 }
 
-fn verify_unsettled_call(shard: &dyn Read, key: &[u8]) -> Result<(), Fatal> {
-    if let Some(Key::UnsettledCall { place, .. }) = Key::decode(key)
+fn verify_unreconciled_call(shard: &dyn Read, key: &[u8]) -> Result<(), Fatal> {
+    if let Some(Key::UnreconciledCall { place, .. }) = Key::decode(key)
         && let Some(head) = read::any_head(shard, place.run)?
-        && unsettled::index_rows(shard, &head)?.contains(key)
+        && unreconciled::index_rows(shard, &head)?.contains(key)
     {
         return Ok(());
     }

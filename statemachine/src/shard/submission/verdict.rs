@@ -4,7 +4,7 @@ use agentprocess::json::{Number, Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{Check, Question, QuestionKind};
 use quorate_proto::released_texts::CHECK_ISSUE;
-use quorate_proto::{Answer, Evaluation, Thresholds};
+use quorate_proto::{Evaluation, EvaluatorAnswer, Thresholds};
 use quorate_views::Fields;
 use quorate_views::record::{self, CheckAnswer};
 
@@ -99,10 +99,10 @@ fn judge_all(questions: &[Question], evaluation: &Evaluation) -> Option<Vec<Judg
     judged.map(|(question, answer)| judge_answer(&question.kind, answer, &evaluation.thresholds)).collect()
 }
 
-fn judge_answer(question: &QuestionKind, answer: &Answer, defaults: &Thresholds) -> Option<JudgedAnswer> {
+fn judge_answer(question: &QuestionKind, answer: &EvaluatorAnswer, defaults: &Thresholds) -> Option<JudgedAnswer> {
     let sure = |given: &Number, needed: &Option<Number>| given >= needed.as_ref().unwrap_or(&defaults.confidence);
     Some(match (question, answer) {
-        (QuestionKind::YesNo { pass, fail }, Answer::YesNo(probability)) => {
+        (QuestionKind::YesNo { pass, fail }, EvaluatorAnswer::YesNo(probability)) => {
             let passes = probability >= pass.as_ref().unwrap_or(&defaults.pass);
             let result = match fail.as_ref().or(defaults.fail.as_ref()) {
                 _ if passes => CheckResult::Pass,
@@ -112,7 +112,10 @@ fn judge_answer(question: &QuestionKind, answer: &Answer, defaults: &Thresholds)
             let text = format!("{} ({})", if passes { "yes" } else { "no" }, rounded(probability));
             JudgedAnswer { result, answer: probability.clone().into(), confidence: None, text }
         }
-        (QuestionKind::Choice { one_of, pass, unsure, confidence: needed }, Answer::Choice { name, confidence }) => {
+        (
+            QuestionKind::Choice { one_of, pass, unsure, confidence: needed },
+            EvaluatorAnswer::Choice { name, confidence },
+        ) => {
             one_of.iter().find(|(known, _)| known == name)?;
             let result = if !sure(confidence, needed) || unsure.contains(name) {
                 CheckResult::Unsure
@@ -124,7 +127,7 @@ fn judge_answer(question: &QuestionKind, answer: &Answer, defaults: &Thresholds)
             let text = format!("{name} ({})", rounded(confidence));
             JudgedAnswer { result, answer: name.as_str().into(), confidence: Some(confidence.clone()), text }
         }
-        (QuestionKind::Rubric { levels, pass, confidence: needed }, Answer::Rubric { level, confidence }) => {
+        (QuestionKind::Rubric { levels, pass, confidence: needed }, EvaluatorAnswer::Rubric { level, confidence }) => {
             let description = levels.get(*level)?;
             let result = if !sure(confidence, needed) {
                 CheckResult::Unsure

@@ -14,7 +14,7 @@ use quorate_proto::{Caller, RunId, WorkKey};
 use quorate_views::{Fields, OrderedMap, Raw};
 
 use super::masking::Secrets;
-use super::{timeline, unsettled};
+use super::{timeline, unreconciled};
 use crate::shard::effects::calls::{CallKind, CallRow, Calls};
 use crate::shard::effects::plan::ActionRow;
 use crate::shard::effects::results;
@@ -32,7 +32,7 @@ use crate::store::{Fatal, Read};
 /// Maximum number of calls in the answer about one run.
 const CALLS_MAX: usize = 100;
 
-/// The unsettled calls of a run, and then its latest ones. `only` is the step id and the number of one call.
+/// The unreconciled calls of a run, and then its latest ones. `only` is the step id and the number of one call.
 pub(crate) fn of_run(
     store: &dyn Read,
     definitions: &Definitions,
@@ -42,7 +42,7 @@ pub(crate) fn of_run(
     at: Timestamp,
 ) -> Result<Option<Object>, Fatal> {
     let Some(head) = read::head(store, org, run)? else { return Ok(None) };
-    let mut steps = unsettled::calls_of_run(store, &head)?;
+    let mut steps = unreconciled::calls_of_run(store, &head)?;
     let context = Context::new(store, definitions, head, at)?;
     let Change { head, journal, definition, .. } = &context.change;
     for calls in steps.iter_mut().filter(|calls| !calls.has_details) {
@@ -64,7 +64,7 @@ pub(crate) fn of_run(
             }
         }
     }
-    found.sort_by_key(|(.., row)| Reverse((row.details.is_unsettled, row.begun)));
+    found.sort_by_key(|(.., row)| Reverse((row.details.is_unreconciled, row.begun)));
     let shown =
         found.iter().take(CALLS_MAX).map(|(position, number, row)| context.show(*position, *number, row, reader));
     let calls = shown.collect::<Result<_, _>>()?;
@@ -72,7 +72,7 @@ pub(crate) fn of_run(
     Ok(Some(context.masked(CallStatusList { process: head.process.clone(), calls, omitted: omitted as u64 })))
 }
 
-/// The unsettled calls at a place of their index.
+/// The unreconciled calls at a place of their index.
 pub(crate) fn at_place(
     store: &dyn Read,
     definitions: &Definitions,
@@ -82,7 +82,7 @@ pub(crate) fn at_place(
 ) -> Result<Vec<Value>, Fatal> {
     let context = Context::new(store, definitions, head.clone(), at)?;
     let calls = Calls::of_step(store, place.run, place.position)?;
-    let rows = calls.numbered().filter(|(_, row)| row.details.is_unsettled && row.details.at == place.since);
+    let rows = calls.numbered().filter(|(_, row)| row.details.is_unreconciled && row.details.at == place.since);
     let shown = rows.take(CALLS_MAX).map(|(number, row)| context.show(place.position, number, row, None));
     shown.map(|call| Ok(context.masked(call?).into())).collect()
 }
@@ -144,16 +144,16 @@ impl<'a> Context<'a> {
         let begun = timeline::call_event(results::event_at(journal, row.begun)?);
         let outcome = match row.outcome() {
             _ if is_running => KnownOutcome::Running,
-            _ if row.state() == CallState::MadeByHand => KnownOutcome::MadeByHand,
-            CallOutcome::Done if row.settled_in().is_some() => KnownOutcome::Happened,
+            _ if row.state() == CallState::ExecutedByHand => KnownOutcome::ExecutedByHand,
+            CallOutcome::Done if row.reconciled_in().is_some() => KnownOutcome::Happened,
             CallOutcome::Done if !begun.rule().bound.success.is_present() => KnownOutcome::Answered,
             CallOutcome::Done => KnownOutcome::Done,
             CallOutcome::Failed => KnownOutcome::Failed,
             CallOutcome::Unknown => KnownOutcome::Unknown,
-            CallOutcome::NotMade => KnownOutcome::NotMade,
+            CallOutcome::NotExecuted => KnownOutcome::NotExecuted,
         };
         let result = row.recorded().map(|revision| results::result(journal, revision)).transpose()?;
-        let is_possible = |answer: &CallAnswer| !is_running && unsettled::check_answer(head, row, *answer).is_ok();
+        let is_possible = |answer: &CallAnswer| !is_running && unreconciled::check_answer(head, row, *answer).is_ok();
         let answers = [CallAnswer::Happened, CallAnswer::NotHappened, CallAnswer::Again, CallAnswer::Skip];
         let answers: Vec<_> = answers.into_iter().filter(is_possible).collect();
         let refused = reader.filter(|_| !answers.is_empty()).map(|reader| {
@@ -170,7 +170,7 @@ impl<'a> Context<'a> {
             at: row.details.at.to_string(),
             outcome: Raw::new(outcome),
             result: result.map(|result| results::shortened(result).text),
-            unsettled: row.details.is_unsettled,
+            unreconciled: row.details.is_unreconciled,
             freed: row.is_freed(),
             answers,
             refused: refused.transpose()?,
@@ -200,11 +200,11 @@ impl<'a> Context<'a> {
         let has_rule = rule.is_some() || row.details.kind == CallKind::WithRule;
         let is_safe = row.is_repeatable && rules.is_repeatable(rule, &row.tool);
         match row.outcome() {
-            _ if !row.counts() || !has_rule => OnRepeat::Made,
-            CallOutcome::Failed | CallOutcome::Unknown if is_safe => OnRepeat::Made,
+            _ if !row.counts() || !has_rule => OnRepeat::Executed,
+            CallOutcome::Failed | CallOutcome::Unknown if is_safe => OnRepeat::Executed,
             CallOutcome::Failed if row.details.action.is_some() => OnRepeat::Refused,
             CallOutcome::Done | CallOutcome::Failed => OnRepeat::Recorded,
-            CallOutcome::Unknown | CallOutcome::NotMade => OnRepeat::Refused,
+            CallOutcome::Unknown | CallOutcome::NotExecuted => OnRepeat::Refused,
         }
     }
 }

@@ -57,13 +57,13 @@ const USER_DATA: [&str; 7] = [
     Action::SHOW,
 ];
 
-/// The secrets in the calls of one change. In the first change of a run, they are those in the inputs of a held call.
+/// The secrets in the calls of one change. In the first change of a run, they are those in the inputs of a pending call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecretsRow {
     /// The pointers of secret arguments, by tool.
     pub(crate) pointers: BTreeMap<String, Vec<String>>,
     pub(crate) texts: Vec<String>,
-    /// The definition of a held call's tool comes with its proposal. Until then, all its arguments count as secret.
+    /// The definition of a pending call's tool comes with its proposal. Until then, all its arguments count as secret.
     pub(crate) is_provisional: bool,
 }
 
@@ -103,7 +103,7 @@ pub struct Secrets {
     /// The pointers of secret arguments by tool, each with the revision that recorded it.
     pointers: BTreeMap<String, BTreeMap<String, u64>>,
     echoes: BTreeMap<String, u64>,
-    /// The inputs of a held call have its arguments, and its outputs have the tool's answer.
+    /// The inputs of a pending call have its arguments, and its outputs have the tool's answer.
     is_held: bool,
 }
 

@@ -16,7 +16,7 @@ pub(crate) mod size;
 pub mod success;
 pub(crate) mod timeline;
 pub(crate) mod twice;
-pub mod unsettled;
+pub mod unreconciled;
 pub mod view;
 
 use std::collections::BTreeSet;
@@ -71,7 +71,7 @@ pub(crate) fn after_change(change: &mut Change, before: &Head) -> Result<(), Fat
                 row.details.seen_in = None;
             }
         }
-        unsettled::update(change, &mut calls)?;
+        unreconciled::update(change, &mut calls)?;
         if calls.rows != stored {
             calls.store(change);
         }

@@ -35,5 +35,5 @@ fn sent_tool(event: &Event, position: u32) -> Option<&str> {
     else {
         return None;
     };
-    (*step == position && result.outcome != CallOutcome::NotMade).then_some(tool)
+    (*step == position && result.outcome != CallOutcome::NotExecuted).then_some(tool)
 }

@@ -11,20 +11,20 @@ pub(crate) fn kind(event: ToolEvent) -> EventKind {
     let call = |event| Box::new(call_event(event));
     match event {
         ToolEvent::Begun { .. } => EventKind::CallBegun(call(event)),
-        ToolEvent::MadeByHand { .. } => EventKind::CallMadeByHand(call(event)),
+        ToolEvent::ExecutedByHand { .. } => EventKind::CallExecutedByHand(call(event)),
         ToolEvent::Ended { .. } => EventKind::CallEnded(call(event)),
         ToolEvent::Refused { .. } => EventKind::CallRefused(call(event)),
         ToolEvent::Freed { .. } => EventKind::CallFreed(call(event)),
         ToolEvent::Read { .. } => EventKind::ToolRead(call(event)),
         ToolEvent::Repeated { .. } => EventKind::CallRepeated(call(event)),
-        ToolEvent::Settled { .. } => EventKind::CallSettled(call(event)),
+        ToolEvent::Reconciled { .. } => EventKind::CallReconciled(call(event)),
         ToolEvent::TokensUsed { input, output, cost } => {
             EventKind::TokensUsed { input_tokens: input, output_tokens: output, cost_millionths: cost }
         }
         ToolEvent::Omitted { tool } => EventKind::CallOmitted { tool },
         ToolEvent::ReceiptIssued { expires } => EventKind::ReceiptIssued { expires_at: expires.to_string() },
-        ToolEvent::Proposed { action, call, copy, made_in, schema } => {
-            EventKind::ActionProposed { action: action.into(), call: Box::new(asked(call)), copy, made_in, schema }
+        ToolEvent::Proposed { action, call, copy, executed_in, schema } => {
+            EventKind::ActionProposed { action: action.into(), call: Box::new(asked(call)), copy, executed_in, schema }
         }
         ToolEvent::Withdrawn { actions } => EventKind::ActionsWithdrawn { actions: numbers(&actions) },
         ToolEvent::Fixed { actions } => EventKind::ActionsFixed { actions: numbers(&actions) },
@@ -51,10 +51,10 @@ pub(crate) fn call_event(event: ToolEvent) -> CallEvent {
     match event {
         ToolEvent::Begun { number, call, key, rule } => {
             let rule = Raw::<RecordedRule>::stored(rule.as_ref());
-            let RecordedRule { action, announced_at, .. } = rule.get().unwrap_or_default();
-            CallEvent { call: Some(number.into()), key, rule, action: action.get(), announced_at, ..asked(call) }
+            let RecordedRule { action, foreign_intent_at, .. } = rule.get().unwrap_or_default();
+            CallEvent { call: Some(number.into()), key, rule, action: action.get(), foreign_intent_at, ..asked(call) }
         }
-        ToolEvent::MadeByHand { number, call, key, rule, reference } => {
+        ToolEvent::ExecutedByHand { number, call, key, rule, reference } => {
             CallEvent { result: Some(reference), ..call_event(ToolEvent::Begun { number, call, key, rule }) }
         }
         ToolEvent::Ended { number, tool, result } => with_result(later(number, tool), result),
@@ -62,9 +62,9 @@ pub(crate) fn call_event(event: ToolEvent) -> CallEvent {
         ToolEvent::Freed { number, tool, reason } => CallEvent { reason: Some(reason), ..later(number, tool) },
         ToolEvent::Read { call, result } => with_result(asked(call), result),
         ToolEvent::Repeated { number, tool } => later(number, tool),
-        ToolEvent::Settled { number, tool, settlement, needs_second_person } => CallEvent {
-            answer: Raw::new(settlement.answer),
-            note: Some(settlement.note),
+        ToolEvent::Reconciled { number, tool, reconciliation, needs_second_person } => CallEvent {
+            answer: Raw::new(reconciliation.answer),
+            note: Some(reconciliation.note),
             needs_second_person: Some(needs_second_person),
             ..later(number, tool)
         },

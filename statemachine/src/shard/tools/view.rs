@@ -42,7 +42,7 @@ pub fn recorded(store: &dyn Read, run: RunId, revision: u64) -> Result<Option<Re
         return Ok(None);
     }
     let event = event_at(&Journal::new(store, run), revision)?;
-    let by_person = matches!(event, ToolEvent::Settled { .. });
+    let by_person = matches!(event, ToolEvent::Reconciled { .. });
     let CallResult { outcome, text, is_cut } = result_of(event)?;
     Ok(Some(RecordedResult {
         by_person,

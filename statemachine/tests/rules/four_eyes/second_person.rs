@@ -45,9 +45,9 @@ fn neither_an_owner_nor_an_operator_takes_over_an_approval() {
         hand_over(&mut w, "alias", group());
         assert_excluded(&mut w, &by, run, "a");
 
-        w.write(&member("sam"), Action::TakeItem { item: first(run) }).unwrap();
-        w.write(&by, Action::ReleaseItem { item: first(run) }).unwrap();
-        assert_eq!(refused(w.write(&by, Action::TakeItem { item: first(run) })).0, Code::Forbidden);
+        w.write(&member("sam"), WriteAction::TakeItem { item: first(run) }).unwrap();
+        w.write(&by, WriteAction::ReleaseItem { item: first(run) }).unwrap();
+        assert_eq!(refused(w.write(&by, WriteAction::TakeItem { item: first(run) })).0, Code::Forbidden);
 
         reassign(&mut w, &person("otto", &["g_ops"]), first(run), address(&by.id)).unwrap();
         w.decide(&by, run, "a", approved()).unwrap();

@@ -8,7 +8,7 @@ use quorate_proto::actions::ActionRule;
 use quorate_proto::views::Amendment;
 use quorate_views::tool_rule::ToolRuleView;
 
-use super::{Action, Actions};
+use super::{Actions, RecordedAction};
 use crate::record::corrections;
 
 impl Actions {
@@ -39,10 +39,10 @@ impl Actions {
     }
 
     /// The pointers of `correctable` in the rule that the approval has shown with this action.
-    fn correctable(&self, approval: &str, number: u64, action: &Action) -> Result<Vec<String>, String> {
+    fn correctable(&self, approval: &str, number: u64, action: &RecordedAction) -> Result<Vec<String>, String> {
         let has_shown = self.shown.get(approval).is_some_and(|shown| shown.contains(&number));
         let rule = self.shown_rules.get(approval).map(|rules| {
-            rules.get(&action.made_in).and_then(|tools| tools.get(&action.tool)).cloned().unwrap_or_default()
+            rules.get(&action.executed_in).and_then(|tools| tools.get(&action.tool)).cloned().unwrap_or_default()
         });
         let is_tier =
             |rule: &ToolRuleView| ActionRule::from_record(rule).is_some_and(|rule| rule.tier(approval).is_some());
@@ -52,7 +52,7 @@ impl Actions {
     }
 }
 
-impl Action {
+impl RecordedAction {
     /// Returns a copy of this action in the state before its call was made.
     fn proposal(&self) -> Self {
         Self { possible_calls: BTreeSet::new(), is_skipped: false, results: Vec::new(), ..self.clone() }

@@ -1,8 +1,8 @@
 //! `quorate audit reconcile`: compares the calls of a signed audit log with a statement of the other system.
 
+pub(super) mod open_calls;
 mod options;
 mod report;
-pub(super) mod settlement;
 mod statements;
 
 use std::path::PathBuf;
@@ -58,7 +58,7 @@ impl Reconcile {
             println!("{}", serde_json::to_string(&report)?);
         }
         if self.settle {
-            settlement::settle(&connection.open()?, &report, self.yes).await?;
+            open_calls::reconcile_calls(&connection.open()?, &report, self.yes).await?;
         }
         ensure!(report.differences == 0, "found {}", quantity(report.differences as u64, "difference"));
         Ok(())

@@ -13,7 +13,7 @@ fn heading(kind: Kind) -> &'static str {
         Kind::NeverAllowed => "Never allowed: in the statement, but not in the log",
         Kind::Missing => "Missing: done by the log, but not in the statement",
         Kind::Differs => "Different",
-        Kind::MadeTwice => "Executed twice",
+        Kind::ExecutedTwice => "Executed twice",
         Kind::Erased => "Erased, so it cannot be compared",
         Kind::Happened => "Unknown or failed, and in the statement",
         Kind::NotHappened => "Unknown or failed, and not in the statement",

@@ -174,8 +174,8 @@ impl Backtest {
         let (bound, _) = read_offline(bindings.as_bytes(), &document.process)
             .with_context(|| format!("cannot use {}", path.display()))?;
         cases::check_step(&document.process, step)?;
-        let making = bound.bindings.rules.controls.tools.actions().find(|rule| rule.made_in == step);
-        if let Some(proposer) = making.and_then(|rule| rule.action.proposed_in.first()) {
+        let executing = bound.bindings.rules.controls.tools.actions().find(|rule| rule.executed_in == step);
+        if let Some(proposer) = executing.and_then(|rule| rule.action.proposed_in.first()) {
             anyhow::bail!(
                 "--step {step}: this step only executes the actions that were proposed, so there is nothing to compare; test --step {proposer}"
             );

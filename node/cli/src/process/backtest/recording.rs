@@ -46,7 +46,7 @@ pub(super) struct Log {
     /// The numbers of the proposals that were taken back.
     withdrawn: BTreeSet<u32>,
     /// How often each call was made so far, by its identity.
-    made: BTreeMap<String, usize>,
+    executed: BTreeMap<String, usize>,
     pub(super) gate_refusals: Vec<String>,
     pub(super) tool_refusals: Vec<String>,
     pub(super) unanswered: Vec<String>,
@@ -136,8 +136,8 @@ impl<'a> Recording<'a> {
             .filter(|old| trial.identity(&read_call(old), is_write) == identity)
             .collect();
         // A tool can answer a repeated call differently.
-        let made = log.made.entry(identity).or_default();
-        let old = same.get(*made).or(same.last()).filter(|old| old.result_cut == Some(false));
+        let executed = log.executed.entry(identity).or_default();
+        let old = same.get(*executed).or(same.last()).filter(|old| old.result_cut == Some(false));
         let answer = match old.and_then(|old| old.outcome.as_str().zip(old.result.clone())) {
             Some((outcome, result)) if outcome == CallOutcome::Done.as_str() => Replayed::Done(result),
             Some((_, result)) => Replayed::Failed(result),
@@ -147,7 +147,7 @@ impl<'a> Recording<'a> {
             let in_try = Try { number: log.script_try.unwrap_or(1), is_program: log.script_try.is_some() };
             let outcome = if matches!(answer, Replayed::Failed(_)) { CallOutcome::Failed } else { CallOutcome::Done };
             match trial.begin_call(&call, in_try, outcome)? {
-                TrialCall::Made => {
+                TrialCall::Executed => {
                     log.allowed.push((call.clone(), in_try, outcome));
                     log.writes.push((call.clone(), answer.clone()));
                 }
@@ -169,7 +169,7 @@ impl<'a> Recording<'a> {
                 }
             }
         }
-        *made += 1;
+        *executed += 1;
         if matches!(answer, Replayed::NoAnswer) {
             log.unanswered.push(show(&call));
         }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{authenticator, claims_with, config, sign};
 use crate::auth::AuthError;
 use crate::auth::provider::{Provider, ProviderMetrics};
-use crate::auth::sign_in::{Answer, add_missing_claims};
+use crate::auth::sign_in::{IssuerRedirect, add_missing_claims};
 
 fn token(changes: &Value) -> String {
     sign(&claims_with(changes), 1, Some("k1"))
@@ -39,7 +39,7 @@ async fn only_groups_that_were_left_out_are_an_overage() {
 async fn the_log_gets_the_reason_of_the_issuer() {
     let error = json!({ "error": "invalid_client", "error_description": "The secret\nhas expired." });
     let expected = r#""invalid_client": "The secret\nhas expired.""#;
-    let detail = serde_json::from_value::<Answer>(error.clone()).unwrap().code().unwrap_err().detail;
+    let detail = serde_json::from_value::<IssuerRedirect>(error.clone()).unwrap().code().unwrap_err().detail;
     assert!(detail.contains(expected), "{detail}");
 
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();

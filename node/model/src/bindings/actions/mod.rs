@@ -81,13 +81,13 @@ impl Reader<'_> {
             }
             self.check_other_rules(&root.get("tools"), tool, rules);
             for node in self.one_or_more_rules(entry) {
-                let Some((made_in, rule)) = self.action_rule(&node, &graph) else { continue };
+                let Some((executed_in, rule)) = self.action_rule(&node, &graph) else { continue };
                 let Some(action) = rule.action() else { continue };
-                let bound = BoundAction { made_in: &made_in, tool, rule: &rule, action };
+                let bound = BoundAction { executed_in: &executed_in, tool, rule: &rule, action };
                 if self.accept(&node, conflict(&root.get("tools"), rules, bound).map_or(Ok(()), Err)).is_some() {
                     self.warn_of_steps(&node, bound, rules);
                     self.warn_of_values(&node, action, rules);
-                    rules.steps.entry(made_in).or_default().insert(tool.to_owned(), rule);
+                    rules.steps.entry(executed_in).or_default().insert(tool.to_owned(), rule);
                 }
             }
         }
@@ -157,7 +157,7 @@ impl Reader<'_> {
                  success: { /status: { equals: paid } }",
             );
         }
-        Some((steps?.made_in, rule))
+        Some((steps?.executed_in, rule))
     }
 
     /// Reads whether a tool's errors are final. With `unless_amount`, they are final until an owner gives the rule an amount.
@@ -188,23 +188,23 @@ impl Reader<'_> {
 
 /// Why a further rule does not fit those before it.
 fn conflict(tools: &Node<'_>, rules: &ToolRules, new: BoundAction<'_>) -> Option<String> {
-    let BoundAction { made_in, tool, action, .. } = new;
-    if tools.has(made_in) {
+    let BoundAction { executed_in, tool, action, .. } = new;
+    if tools.has(executed_in) {
         return Some(format!(
-            "{made_in} executes actions, so it has no other tools; remove tools.{made_in}, or name another step in made_in"
+            "{executed_in} executes actions, so it has no other tools; remove tools.{executed_in}, or name another step in made_in"
         ));
     }
-    if rules.rule(made_in, tool).is_some() {
+    if rules.rule(executed_in, tool).is_some() {
         return Some(format!(
-            "another rule also executes this tool in {made_in}; join them, with a list in proposed_in"
+            "another rule also executes this tool in {executed_in}; join them, with a list in proposed_in"
         ));
     }
     if let Some(message) = limits::conflict(rules, action) {
         return Some(message);
     }
     let proposes = |step: &str| rules.actions().any(|other| other.action.proposed_in.contains(step));
-    let both = action.proposed_in.iter().map(String::as_str).find(|step| rules.makes_actions(step));
-    if let Some(step) = both.or(proposes(made_in).then_some(made_in)) {
+    let both = action.proposed_in.iter().map(String::as_str).find(|step| rules.executes_actions(step));
+    if let Some(step) = both.or(proposes(executed_in).then_some(executed_in)) {
         return Some(format!("{step} would both propose and execute actions; add an agent step for one of the two"));
     }
     action.proposed_in.iter().find_map(|step| {
@@ -218,7 +218,7 @@ fn conflict(tools: &Node<'_>, rules: &ToolRules, new: BoundAction<'_>) -> Option
 
 pub(super) fn write(rules: &ToolRules) -> Value {
     let mut by_tool = BTreeMap::<String, Vec<Value>>::new();
-    for BoundAction { made_in, tool, rule, action } in rules.actions() {
+    for BoundAction { executed_in, tool, rule, action } in rules.actions() {
         // The view of a rule, which signed records have, names a single approval with `approval` and `approval_if`.
         let mut view = rule.view();
         let tiers = action.tiers().map(|tier| (&tier.approval, tier.to_json()));
@@ -229,7 +229,7 @@ pub(super) fn write(rules: &ToolRules) -> Value {
         for (name, value) in view.into_object().iter() {
             fields.set(name, value.clone());
             if name == "proposed_in" {
-                fields.set("made_in", made_in);
+                fields.set("made_in", executed_in);
             }
         }
         by_tool.entry(tool.to_owned()).or_default().push(fields.into());

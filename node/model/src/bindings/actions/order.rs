@@ -14,16 +14,16 @@ use crate::bindings::order::Weakenings;
 
 /// Names what is weaker about the actions of `own`. `kept` has what both allow.
 pub fn report(own: &ToolRules, limit: &ToolRules, kept: &ToolRules, weaker: &mut Weakenings) {
-    for BoundAction { made_in, tool, .. } in limit.actions() {
-        let is_lost = own.rule(made_in, tool).and_then(ToolRule::action).is_none();
-        weaker.report(is_lost, &format!("actions.{tool}: the rule for {made_in} is removed"));
+    for BoundAction { executed_in, tool, .. } in limit.actions() {
+        let is_lost = own.rule(executed_in, tool).and_then(ToolRule::action).is_none();
+        weaker.report(is_lost, &format!("actions.{tool}: the rule for {executed_in} is removed"));
     }
-    for BoundAction { made_in, tool, rule, action } in own.actions() {
+    for BoundAction { executed_in, tool, rule, action } in own.actions() {
         let line = |text: &str| format!("actions.{tool}: {text}");
-        let old = limit.rule(made_in, tool);
+        let old = limit.rule(executed_in, tool);
         let plain = ToolRule::default();
         let Some(old) = old.filter(|old| old.action().is_some()).or(limit.steps.is_empty().then_some(&plain)) else {
-            weaker.report(true, &line(&format!("the rule for {made_in} is new")));
+            weaker.report(true, &line(&format!("the rule for {executed_in} is new")));
             continue;
         };
         let has_new_receipt = action.receipt && old.action().is_none_or(|old| !old.receipt);
@@ -36,7 +36,7 @@ pub fn report(own: &ToolRules, limit: &ToolRules, kept: &ToolRules, weaker: &mut
         weaker.report(!is_same, &line("success or key_argument changes which calls can be repeated"));
         weaker.report(old.effect.announce && !rule.effect.announce, &line("a restore can repeat its calls"));
         if let Some(old) = old.action() {
-            report_rule(tool, action, old, kept.rule(made_in, tool).and_then(ToolRule::action), weaker);
+            report_rule(tool, action, old, kept.rule(executed_in, tool).and_then(ToolRule::action), weaker);
         }
     }
 }

@@ -10,7 +10,7 @@ use quorate_views::pending_call::{EXECUTE, PROPOSE};
 use super::steps::Graph;
 use crate::bindings::reader::{Node, Reader};
 
-/// The gateway chooses the routes of such a process, and finishes its making step.
+/// The gateway chooses the routes of such a process, and finishes its executing step.
 pub fn is_for_pending_calls(process: &Process) -> bool {
     let has_input = |name: &str| process.inputs.declared.iter().any(|field| field.name == name);
     [PROPOSE, EXECUTE].iter().all(|step| process.step_index(step).is_some()) && has_input("tool") && has_input("digest")
@@ -18,15 +18,15 @@ pub fn is_for_pending_calls(process: &Process) -> bool {
 
 /// Without this mark, the gate of `make` would demand approvals on different routes, which no run can have.
 pub(super) fn mark_own_routes(rules: &mut ToolRules, graph: &Graph<'_>) {
-    let tiers = rules.actions().filter(|bound| bound.made_in == EXECUTE).flat_map(|bound| bound.action.tiers());
+    let tiers = rules.actions().filter(|bound| bound.executed_in == EXECUTE).flat_map(|bound| bound.action.tiers());
     let approvals: BTreeSet<_> = tiers.map(|tier| tier.approval.clone()).collect();
     let has_own_route = |action: &ActionRule| {
         let others = || approvals.iter().filter(|other| action.tier(other).is_none());
         let mut always_needed = action.tiers().filter(|tier| !tier.has_threshold());
         always_needed.any(|tier| others().any(|other| graph.are_alternatives(&tier.approval, other)))
     };
-    let of_make = rules.steps.get_mut(EXECUTE).into_iter().flat_map(BTreeMap::values_mut);
-    for action in of_make.filter_map(|rule| rule.effect.action.as_deref_mut()) {
+    let of_execute = rules.steps.get_mut(EXECUTE).into_iter().flat_map(BTreeMap::values_mut);
+    for action in of_execute.filter_map(|rule| rule.effect.action.as_deref_mut()) {
         action.has_own_route = has_own_route(action);
     }
 }

@@ -27,7 +27,8 @@ impl Reader<'_> {
         if let Some(Bypass { need, path }) = &proof.stuck {
             let steps: Vec<_> = path.iter().map(id).collect();
             let (blocked, approval) = (steps.last().copied().unwrap_or_default(), &need.approval);
-            let rule = controls.tools.actions().find(|it| it.made_in == blocked && it.action.tier(approval).is_some());
+            let rule =
+                controls.tools.actions().find(|it| it.executed_in == blocked && it.action.tier(approval).is_some());
             let place = rule.map(|rule| section.get(rule.tool));
             let message = format!(
                 "a run can get to {blocked} without {approval}, although it needs that approval: {}; lead that path through the approval",

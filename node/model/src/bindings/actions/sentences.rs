@@ -95,7 +95,7 @@ pub fn lists(rules: &ToolRules, format: AnyFormat<'_>) -> Vec<Vec<String>> {
     rules.actions().map(|bound| lines(bound, format)).collect()
 }
 
-fn lines(BoundAction { made_in, tool, rule, action }: BoundAction<'_>, format: AnyFormat<'_>) -> Vec<String> {
+fn lines(BoundAction { executed_in, tool, rule, action }: BoundAction<'_>, format: AnyFormat<'_>) -> Vec<String> {
     let ActionRule {
         proposed_in,
         first_tier: _,
@@ -117,7 +117,7 @@ fn lines(BoundAction { made_in, tool, rule, action }: BoundAction<'_>, format: A
     let titles = format.titles();
     let proposers: Vec<_> = proposed_in.iter().map(|step| titles.step(step)).collect();
     let verb = if proposers.len() == 1 { "proposes" } else { "propose" };
-    let steps = format!("{} {verb} calls of {tool}, and {} executes them.", list(&proposers), titles.step(made_in));
+    let steps = format!("{} {verb} calls of {tool}, and {} executes them.", list(&proposers), titles.step(executed_in));
     let needs = action.tiers().map(|tier| need(action, tier, format));
     let approvers = if *same_approver { "One person may give several of" } else { "Different people give" };
     let without_case: Vec<_> = ignore_case.iter().map(|pointer| pointer.trim_start_matches('/').to_owned()).collect();

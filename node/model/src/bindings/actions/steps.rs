@@ -16,7 +16,7 @@ pub(super) struct Steps {
     pub proposed_in: BTreeSet<String>,
     /// The approval steps, in the order of the process.
     pub approvals: Vec<String>,
-    pub made_in: String,
+    pub executed_in: String,
 }
 
 pub(super) struct Graph<'a> {
@@ -49,7 +49,7 @@ impl<'a> Graph<'a> {
     }
 
     /// Returns the approvals after the proposing steps and before the making one. Where none is named, any agent step will do.
-    fn approvals_between(&self, proposed_in: Option<&[String]>, made_in: Option<&str>) -> Vec<&'a str> {
+    fn approvals_between(&self, proposed_in: Option<&[String]>, executed_in: Option<&str>) -> Vec<&'a str> {
         let process = self.process;
         let is_agent = |step: &StepIndex| matches!(process.steps[*step].kind, StepKind::Agent(_));
         let fits = |approval: &&str| {
@@ -58,8 +58,8 @@ impl<'a> Graph<'a> {
                 || (0..process.steps.len()).filter(is_agent).any(|step| self.following[step].contains(&own)),
                 |steps| steps.iter().all(|step| self.is_before(step, approval)),
             );
-            let has_maker = || self.following[own].iter().any(is_agent);
-            is_after && made_in.map_or_else(has_maker, |step| self.is_before(approval, step))
+            let has_executor = || self.following[own].iter().any(is_agent);
+            is_after && executed_in.map_or_else(has_executor, |step| self.is_before(approval, step))
         };
         approvals(process).into_iter().filter(fits).collect()
     }
@@ -75,7 +75,7 @@ fn can_avoid(process: &Process, approval: StepIndex, from: StepIndex, to: StepIn
 
 impl Reader<'_> {
     pub(super) fn action_steps(&mut self, rule: &Node<'_>, graph: &Graph<'_>) -> Option<Steps> {
-        let [proposing, making] = ["proposed_in", "made_in"].map(|name| rule.get(name));
+        let [proposing, executing] = ["proposed_in", "made_in"].map(|name| rule.get(name));
         let approving = rule.get(if rule.has("approvals") { "approvals" } else { "approval" });
         let proposed_in = self
             .one_or_several(&proposing, NEEDS_MAX, |reader, node| reader.known_step(node, "agent step", agent_steps));
@@ -84,13 +84,14 @@ impl Reader<'_> {
         } else {
             self.known_step(&approving, "approval", approvals).map(|only| vec![only])
         };
-        let made_in = self.known_step(&making, "agent step", agent_steps);
-        let read = [(&proposing, proposed_in.is_some()), (&approving, named.is_some()), (&making, made_in.is_some())];
+        let executed_in = self.known_step(&executing, "agent step", agent_steps);
+        let read =
+            [(&proposing, proposed_in.is_some()), (&approving, named.is_some()), (&executing, executed_in.is_some())];
         if read.iter().any(|(node, is_valid)| node.value.is_some() && !is_valid) {
             return None;
         }
         let approvals = named.or_else(|| {
-            let candidates = graph.approvals_between(proposed_in.as_deref(), made_in.as_deref());
+            let candidates = graph.approvals_between(proposed_in.as_deref(), executed_in.as_deref());
             let lack =
                 "no approval stands between a proposing and an executing agent step; add the steps that the process lacks";
             self.only_candidate(&approving, &candidates, lack).map(|only| vec![only])
@@ -101,20 +102,23 @@ impl Reader<'_> {
             let candidates = graph.agents(|step| approvals.iter().all(|approval| graph.is_before(step, approval)));
             Some(vec![self.only_candidate(&proposing, &candidates, &lack)?])
         });
-        let made_in = made_in.or_else(|| {
+        let executed_in = executed_in.or_else(|| {
             let lack = format!("no agent step comes after {all}; add one that executes the calls");
             let candidates = graph.agents(|step| approvals.iter().all(|approval| graph.is_before(approval, step)));
-            self.only_candidate(&making, &candidates, &lack)
+            self.only_candidate(&executing, &candidates, &lack)
         });
-        let steps = Steps { proposed_in: proposed_in?.into_iter().collect(), made_in: made_in?, approvals };
-        let Steps { proposed_in, approvals, made_in } = &steps;
+        let steps = Steps { proposed_in: proposed_in?.into_iter().collect(), executed_in: executed_in?, approvals };
+        let Steps { proposed_in, approvals, executed_in } = &steps;
         for approval in approvals {
             if let Some(step) = proposed_in.iter().find(|step| !graph.is_before(step, approval)) {
                 self.issue(&proposing, format!("{step} does not come before {approval}; name an earlier agent step"));
                 return None;
             }
-            if !graph.is_before(approval, made_in) || proposed_in.contains(made_in) {
-                self.issue(&making, format!("{made_in} does not come after {approval}; name a later agent step"));
+            if !graph.is_before(approval, executed_in) || proposed_in.contains(executed_in) {
+                self.issue(
+                    &executing,
+                    format!("{executed_in} does not come after {approval}; name a later agent step"),
+                );
                 return None;
             }
         }
@@ -163,22 +167,24 @@ impl Reader<'_> {
 
     /// Warns of doubtful steps in a rule. `earlier` has the rules before this one.
     pub(super) fn warn_of_steps(&mut self, node: &Node<'_>, bound: BoundAction<'_>, earlier: &ToolRules) {
-        let BoundAction { made_in, action, .. } = bound;
+        let BoundAction { executed_in, action, .. } = bound;
         let process = self.context.process;
         self.warn_of_replaced_steps(node, bound);
-        let Some(making) = process.step_index(made_in) else { return };
+        let Some(executing) = process.step_index(executed_in) else { return };
         for tier in action.tiers().filter(|tier| tier.has_threshold()) {
             let Some(approval) = process.step_index(&tier.approval) else { continue };
             let mut proposers = action.proposed_in.iter().filter_map(|id| process.step_index(id));
-            if !proposers.any(|step| can_avoid(process, approval, step, making)) {
+            if !proposers.any(|step| can_avoid(process, approval, step, executing)) {
                 let message = format!(
-                    "each route to {made_in} leads through {}, so this never saves the approval; add a route around it",
+                    "each route to {executed_in} leads through {}, so this never saves the approval; add a route around it",
                     tier.approval
                 );
                 self.warn(&place_of_tier(node, &tier.approval), message);
             }
         }
-        let Some(work) = process.steps[making].work().filter(|_| !earlier.makes_actions(made_in)) else { return };
+        let Some(work) = process.steps[executing].work().filter(|_| !earlier.executes_actions(executed_in)) else {
+            return;
+        };
         let demands = [
             work.output.declared.iter().any(|field| !field.schema.optional).then_some("output"),
             work.evidence.as_ref().is_some_and(|kinds| !kinds.is_empty()).then_some("evidence"),
@@ -187,7 +193,7 @@ impl Reader<'_> {
         let demands: Vec<_> = demands.into_iter().flatten().map(str::to_owned).collect();
         if !demands.is_empty() && !super::is_for_pending_calls(process) {
             let message = format!(
-                "{made_in} needs {}, so a model or a script must finish it after the calls; without that, a worker needs neither",
+                "{executed_in} needs {}, so a model or a script must finish it after the calls; without that, a worker needs neither",
                 crate::sentence::list(&demands)
             );
             self.warn(node, message);
@@ -198,7 +204,7 @@ impl Reader<'_> {
     fn warn_of_replaced_steps(&mut self, node: &Node<'_>, new: BoundAction<'_>) {
         fn ids(bound: BoundAction<'_>) -> impl Iterator<Item = &str> {
             let approvals = bound.action.tiers().map(|tier| &tier.approval);
-            bound.action.proposed_in.iter().chain(approvals).map(String::as_str).chain([bound.made_in])
+            bound.action.proposed_in.iter().chain(approvals).map(String::as_str).chain([bound.executed_in])
         }
         let context = self.context;
         let stored = context.present.bindings.rules.controls.tools.actions().filter(|old| old.tool == new.tool);

@@ -26,7 +26,7 @@ pub struct Threshold {
 
 enum Place {
     /// `approval` is `None` for `require`.
-    Check { made_in: String, tool: String, approval: Option<String>, index: usize },
+    Check { executed_in: String, tool: String, approval: Option<String>, index: usize },
     /// All rules with a limit of this name share it.
     Limit(String),
 }
@@ -64,7 +64,7 @@ fn of_checks(
     checks: &[Check],
     format: AnyFormat<'_>,
 ) -> Vec<Threshold> {
-    let BoundAction { made_in, tool, action, .. } = bound;
+    let BoundAction { executed_in, tool, action, .. } = bound;
     let titles = format.titles();
     let section = approval.map_or_else(|| "require".to_owned(), |approval| format!("approvals.{approval}"));
     let mut all = Vec::new();
@@ -75,13 +75,13 @@ fn of_checks(
                 Some(approval) => format!("needs {} if {}", titles.step(approval), reason(action, &part, format)),
                 None => format!("is refused unless {}", requirement(action, &part, format)),
             };
-            let key = format!("{made_in} {section} {} {tool} {}", check.relation.name(), check.pointer);
+            let key = format!("{executed_in} {section} {} {tool} {}", check.relation.name(), check.pointer);
             let is_money = check.compares_money();
             all.push(Threshold {
                 key: if is_money { format!("{key} {currency}") } else { key },
-                text: format!("{tool} in {} {consequence}", titles.step(made_in)),
+                text: format!("{tool} in {} {consequence}", titles.step(executed_in)),
                 place: Place::Check {
-                    made_in: made_in.to_owned(),
+                    executed_in: executed_in.to_owned(),
                     tool: tool.to_owned(),
                     approval: approval.map(str::to_owned),
                     index,
@@ -119,8 +119,9 @@ pub fn set_threshold(rules: &mut ToolRules, chosen: &str, typed: &str) -> Result
                 limit.at_most.entry(currency.clone()).and_modify(|bound| *bound = amount);
             }
         }
-        Place::Check { made_in, tool, approval, index } => {
-            let action = rules.steps.get_mut(&made_in).and_then(|tools| tools.get_mut(&tool)?.effect.action.as_mut());
+        Place::Check { executed_in, tool, approval, index } => {
+            let action =
+                rules.steps.get_mut(&executed_in).and_then(|tools| tools.get_mut(&tool)?.effect.action.as_mut());
             let check = action.and_then(|action| check_at(action, approval.as_deref(), index)).ok_or(GONE)?;
             let number = Value::Number(amount.to_number());
             if let Value::Object(bounds) = &mut check.operand {

@@ -99,9 +99,9 @@ impl Reader<'_> {
 
     /// Warns of rules that trust a number in the run's data.
     pub(in crate::bindings) fn warn_of_run_data(&mut self, root: &Node<'_>, controls: &Controls) {
-        for BoundAction { made_in, tool, action, .. } in controls.tools.actions() {
+        for BoundAction { executed_in, tool, action, .. } in controls.tools.actions() {
             let code = action.amounts().find_map(|amount| only_currency(action, &amount));
-            let needs = controls.gates.get(made_in).into_iter().flatten();
+            let needs = controls.gates.get(executed_in).into_iter().flatten();
             // A tier of the same approval judges the call, whatever the gate says.
             for need in needs.filter(|need| action.tier(&need.approval).is_none()) {
                 let mut numbers = need.condition.0.iter().filter(|part| part.relation.needs_numbers());
@@ -113,7 +113,7 @@ impl Reader<'_> {
                      an amount, and approvals: {{ {}: {{ {bound} }} }} beside its other approvals",
                     part.path, need.approval
                 );
-                self.warn(&root.get("gates").get(made_in), message);
+                self.warn(&root.get("gates").get(executed_in), message);
             }
             for message in action.checks().filter_map(|check| other_unit(action, check, controls)) {
                 self.warn(&root.get("actions").get(tool), message);

@@ -10,7 +10,7 @@ use quorate_proto::amount::Amount;
 use quorate_proto::bindings::RunRules;
 use quorate_proto::limits::Limit;
 
-use super::play::Move::{Approve, Claim, Make, Propose, Start, Submit};
+use super::play::Move::{Approve, Claim, Execute, Propose, Start, Submit};
 use super::play::{Game, PAYMENT, object};
 use super::*;
 
@@ -81,7 +81,7 @@ fn played(rules: &RunRules) -> BTreeSet<String> {
         for (next, people) in routes {
             let mut moves = vec![("bot1", Propose(call)), ("bot1", Submit(Some(next)))];
             moves.extend(people.iter().map(|person| (*person, Approve)));
-            moves.extend([("bot1", Claim("pay")), ("bot1", Make(1))]);
+            moves.extend([("bot1", Claim("pay")), ("bot1", Execute(1))]);
             possible.extend(started.clone().accepts(&moves).then(|| format!("{call} after {people:?}")));
         }
     }

@@ -9,7 +9,7 @@ use agentprocess::time::{Span, Timestamp};
 use quorate_proto::assignment::Reassign;
 use quorate_proto::bindings::{InstallRules, RunRules};
 use quorate_proto::shard::{
-    Action, Decide, Decision, InstallVersion, ShardCommand, Submission, Token, Write, WriteContext,
+    Decide, Decision, InstallVersion, ShardCommand, Submission, Token, Write, WriteAction, WriteContext,
 };
 use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, Try};
 use quorate_proto::usage::Capacity;
@@ -64,7 +64,7 @@ pub enum Move {
     /// Counts only if the call becomes an action.
     Propose(&'static str),
     /// Begins the action with this number.
-    Make(u32),
+    Execute(u32),
     /// Ends the first call.
     End(CallOutcome),
     Free,
@@ -112,19 +112,19 @@ impl Game {
 
     fn play(&mut self, caller: Caller, next: Move) -> Option<()> {
         let reason = "Why not.".to_owned();
-        let record = |entry| Some(Action::RecordCalls { token: self.token.clone()?, entry: Box::new(entry) });
+        let record = |entry| Some(WriteAction::RecordCalls { token: self.token.clone()?, entry: Box::new(entry) });
         let action = match next {
             Move::Read => return self.view(&caller).map(drop),
-            Move::Start => Action::StartRun {
+            Move::Start => WriteAction::StartRun {
                 run: RUN,
                 process: "payment".to_owned(),
                 version: 1,
                 inputs: object(INPUTS),
                 test: false,
             },
-            Move::Cancel => Action::Cancel { run: RUN, reason },
-            Move::Send(name) => Action::SendEvent { run: RUN, name: name.to_owned(), data: None },
-            Move::Claim(step) => Action::Claim { run: RUN, step: step.to_owned(), key: 1 },
+            Move::Cancel => WriteAction::Cancel { run: RUN, reason },
+            Move::Send(name) => WriteAction::SendEvent { run: RUN, name: name.to_owned(), data: None },
+            Move::Claim(step) => WriteAction::Claim { run: RUN, step: step.to_owned(), key: 1 },
             Move::Submit(next) => {
                 let submission = Submission {
                     output: Some(Object::new()),
@@ -133,7 +133,7 @@ impl Game {
                     next: next.map(str::to_owned),
                     reason: next.map(|_| reason),
                 };
-                Action::Submit { token: self.token.clone()?, submission }
+                WriteAction::Submit { token: self.token.clone()?, submission }
             }
             Move::Approve => self.decide(Decision::Approved { note: None })?,
             Move::ApproveSeveral => self.decide(Decision::ApprovedAmong { count: 2 })?,
@@ -145,7 +145,7 @@ impl Game {
             })?,
             Move::TakeOver => {
                 let item = self.item()?.id.parse().ok()?;
-                Action::Reassign(Box::new(Reassign {
+                WriteAction::Reassign(Box::new(Reassign {
                     item,
                     to: Assigned::Person(caller.person.clone()?),
                     reason,
@@ -161,12 +161,12 @@ impl Game {
                 ToolCall { tool: "bank/pay".to_owned(), arguments: object(arguments), hashed: [].into() },
                 Try { number: 1, is_program: true },
             ))?,
-            Move::Make(action) => record(CallEntry::BeginAction { action, schema: None })?,
+            Move::Execute(action) => record(CallEntry::BeginAction { action, schema: None })?,
             Move::End(outcome) => record(CallEntry::End {
                 number: 1,
                 result: CallResult { outcome, text: String::new(), is_cut: false },
             })?,
-            Move::Free => Action::FreeCall { run: RUN, step: "pay".to_owned(), number: 1, reason },
+            Move::Free => WriteAction::FreeCall { run: RUN, step: "pay".to_owned(), number: 1, reason },
         };
         self.writes += 1;
         let context = WriteContext {
@@ -187,7 +187,7 @@ impl Game {
         let reply = self.apply(ShardCommand::Write { id_status, write: Box::new(write) })?;
         #[expect(clippy::wildcard_enum_match_arm, reason = "other moves have one kind of reply")]
         let is_meant = match next {
-            Move::Call(..) | Move::Make(_) => matches!(reply, Reply::CallBegun { .. }),
+            Move::Call(..) | Move::Execute(_) => matches!(reply, Reply::CallBegun { .. }),
             Move::Propose(_) => matches!(reply, Reply::Proposed { .. }),
             _ => true,
         };
@@ -210,9 +210,9 @@ impl Game {
         view::read::<RunView>(&self.view(&caller("ops"))?).unwrap().work_items.pop()
     }
 
-    fn decide(&self, decision: Decision) -> Option<Action> {
+    fn decide(&self, decision: Decision) -> Option<WriteAction> {
         let WorkItem { id, snapshot, .. } = self.item()?;
-        Some(Action::Decide(Box::new(Decide { run: RUN, work_item: id, snapshot, decision })))
+        Some(WriteAction::Decide(Box::new(Decide { run: RUN, work_item: id, snapshot, decision })))
     }
 }
 
@@ -280,7 +280,7 @@ pub fn accepted_moves(rules: &RunRules) -> BTreeSet<String> {
 
 /// The same for actions: which calls a run makes, after which approvals. A call that a step makes itself counts like an action.
 pub fn possible_payments(rules: &RunRules) -> BTreeSet<String> {
-    use Move::{Approve, Call, Claim, End, Make, Propose, Start, Submit};
+    use Move::{Approve, Call, Claim, End, Execute, Propose, Start, Submit};
     const SMALL: &str = r#"{"amount":60,"to":"DE"}"#;
     let lists: [&[&str]; 6] = [
         &[],
@@ -308,7 +308,7 @@ pub fn possible_payments(rules: &RunRules) -> BTreeSet<String> {
                 continue;
             }
             let calls = (1..).zip(list).flat_map(|(number, arguments)| {
-                let begin = if are_actions { Make(number) } else { Call("bank/pay", arguments) };
+                let begin = if are_actions { Execute(number) } else { Call("bank/pay", arguments) };
                 [Some(begin), (number == 1).then_some(End(CallOutcome::Done))].into_iter().flatten()
             });
             let moves: Vec<_> = calls.chain(list.is_empty().then_some(Submit(None))).map(|it| ("bot1", it)).collect();

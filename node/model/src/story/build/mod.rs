@@ -219,7 +219,7 @@ impl Builder<'_> {
             EventKind::Answered(answer) if answer.needs_second_person && answer.item.is_some() => {
                 said(self, Act::AllowedFirst, "Note", answer.note.as_deref().unwrap_or_default());
             }
-            EventKind::CallMadeByHand(call) => self.add_made_by_hand(change, event, call),
+            EventKind::CallExecutedByHand(call) => self.add_executed_by_hand(change, event, call),
             EventKind::CheckEscalated { work, check, group, .. } => {
                 self.conclude(change, event, Act::Submitted, &work.record.by, |entry| {
                     entry
@@ -247,12 +247,12 @@ impl Builder<'_> {
             EventKind::Ended { outcome, note } => {
                 self.interrupt_all(change);
                 self.push(change, event, Act::Ended(outcome.clone()), SERVER).said("Note", note.as_deref());
-                self.add_not_made();
+                self.add_not_executed();
             }
             EventKind::Cancelled { note } => {
                 self.interrupt_all(change);
                 said(self, Act::Cancelled, "Reason", note.as_deref().unwrap_or_default());
-                self.add_not_made();
+                self.add_not_executed();
             }
             EventKind::Returned { note } => {
                 self.actions.shown.remove(step);
@@ -272,15 +272,15 @@ impl Builder<'_> {
                 let approvals: Vec<_> = lacking.iter().map(|approval| wording.time.titles().step(approval)).collect();
                 self.push(change, event, Act::Blocked, SERVER).line("Its gate needs", approvals.join(", "));
             }
-            EventKind::CallBegun(call) if call.rule().announced_at.is_present() => {
-                self.add_announced(change, event, call);
+            EventKind::CallBegun(call) if call.rule().foreign_intent_at.is_present() => {
+                self.add_foreign_intent(change, event, call);
             }
             EventKind::CallBegun(call) => self.add_call(change, step, call),
             EventKind::CallEnded(call) => self.end_call(change, event, call),
             EventKind::ToolRead(call) => self.open_try(change, step).add_read(call),
             EventKind::CallRefused(call) => self.add_refusal(change, step, call),
             EventKind::CallRepeated(call) => self.repeat_call(change, step, call),
-            EventKind::CallSettled(call) => self.settle_call(change, event, call),
+            EventKind::CallReconciled(call) => self.reconcile_call(change, event, call),
             EventKind::CallOmitted { tool } => self.omit_call(step, tool),
             EventKind::ReceiptIssued { expires_at } => self.add_receipt(change, step, expires_at),
             EventKind::CallFreed(call) => self.free_call(change, event, call),

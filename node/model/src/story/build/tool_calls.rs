@@ -23,20 +23,20 @@ impl OpenClaim {
     }
 
     /// Returns false if the try has no line for this call.
-    fn add_outcome(&mut self, number: u64, outcome: &str, at: &str, made_action: Option<u64>) -> bool {
+    fn add_outcome(&mut self, number: u64, outcome: &str, at: &str, executed_action: Option<u64>) -> bool {
         let start = format!("{number}. ");
         let is_begun = |fact: &Fact| matches!(fact, Fact::Line { label: CALL, text, .. } if text.starts_with(&start) && text.ends_with(NO_OUTCOME));
         let Some(position) = self.entry.facts.iter().position(is_begun) else { return false };
-        if made_action.is_some() && !self.actions.has_room() {
+        if executed_action.is_some() && !self.actions.has_room() {
             self.entry.facts.remove(position);
         } else if let Fact::Line { text, kind, .. } = &mut self.entry.facts[position] {
             text.replace_range(text.len() - NO_OUTCOME.len().., &format!(" → {outcome}"));
-            if let Some(headline) = self.headlines.remove(&number).filter(|_| made_action.is_some()) {
+            if let Some(headline) = self.headlines.remove(&number).filter(|_| executed_action.is_some()) {
                 *kind = LineKind::Execution(format!("Executed: {headline} ({at})"));
             }
         }
-        if let Some(action) = made_action {
-            self.actions.add_made(action);
+        if let Some(action) = executed_action {
+            self.actions.add_executed(action);
         }
         true
     }
@@ -95,16 +95,16 @@ impl Builder<'_> {
         }
     }
 
-    pub(super) fn add_announced(&mut self, change: &Change, event: &Event, call: &CallEvent) {
+    pub(super) fn add_foreign_intent(&mut self, change: &Change, event: &Event, call: &CallEvent) {
         self.calls_of(event.step.as_deref().unwrap_or_default()).begin(call, CallState::Unknown);
         let text = format!("{}. {}{NO_OUTCOME}", call.number(), actions::call_text(call));
-        self.push(change, event, Act::CallAnnounced, &change.by).line(CALL, text);
+        self.push(change, event, Act::IntentFound, &change.by).line(CALL, text);
     }
 
-    pub(super) fn add_made_by_hand(&mut self, change: &Change, event: &Event, call: &CallEvent) {
-        self.calls_of(event.step.as_deref().unwrap_or_default()).begin(call, CallState::MadeByHand);
+    pub(super) fn add_executed_by_hand(&mut self, change: &Change, event: &Event, call: &CallEvent) {
+        self.calls_of(event.step.as_deref().unwrap_or_default()).begin(call, CallState::ExecutedByHand);
         let text = format!("{}. {}", call.number(), actions::call_text(call));
-        self.push(change, event, Act::MadeByHand, &change.by)
+        self.push(change, event, Act::ExecutedByHand, &change.by)
             .line(CALL, text)
             .said("Reference", call.result.as_deref());
     }
@@ -118,11 +118,12 @@ impl Builder<'_> {
     pub(super) fn end_call(&mut self, change: &Change, event: &Event, call: &CallEvent) {
         let step = event.step.as_deref().unwrap_or_default();
         let outcome = tool_calls::outcome_text(call, self.calls_of(step).has_success_rule(call.number()));
-        let made_action =
+        let executed_action =
             self.calls_of(step).action(call.number()).filter(|_| call.outcome.get() == Some(CallOutcome::Done));
-        self.actions.executed.extend(made_action);
+        self.actions.executed.extend(executed_action);
         let at = self.wording.moment(&change.at);
-        if !self.tries.get_mut(step).is_some_and(|open| open.add_outcome(call.number(), &outcome, &at, made_action)) {
+        if !self.tries.get_mut(step).is_some_and(|open| open.add_outcome(call.number(), &outcome, &at, executed_action))
+        {
             let text = format!("{}. {} → {outcome}", call.number(), call.tool);
             self.push(change, event, Act::CallEnded, &change.by).line(CALL, text);
         }
@@ -155,11 +156,11 @@ impl Builder<'_> {
         open.entry.line(REPEATED_CALL, text);
     }
 
-    pub(super) fn settle_call(&mut self, change: &Change, event: &Event, call: &CallEvent) {
+    pub(super) fn reconcile_call(&mut self, change: &Change, event: &Event, call: &CallEvent) {
         let (act, answer, note) = match call.answer.get() {
-            Some(CallAnswer::Happened) => (Act::CallSettled, "It happened", "Reference"),
-            Some(CallAnswer::NotHappened) => (Act::CallSettled, "It did not happen", "Note"),
-            Some(CallAnswer::Skip) => (Act::CallSettled, "It did not happen, and is skipped", "Note"),
+            Some(CallAnswer::Happened) => (Act::CallReconciled, "It happened", "Reference"),
+            Some(CallAnswer::NotHappened) => (Act::CallReconciled, "It did not happen", "Note"),
+            Some(CallAnswer::Skip) => (Act::CallReconciled, "It did not happen, and is skipped", "Note"),
             _ if call.needs_second_person() => (Act::SecondEffect, "A second person must agree", "Reason"),
             Some(CallAnswer::Again) | None => (Act::SecondEffect, "It may be executed once more", "Reason"),
         };
@@ -195,10 +196,10 @@ impl Builder<'_> {
     }
 
     /// Adds the actions that were never made, at the end of the run. Without the run's start, the story could miss a call, so it adds none.
-    pub(super) fn add_not_made(&mut self) {
+    pub(super) fn add_not_executed(&mut self) {
         if self.entries.first().is_some_and(|entry| entry.act == Act::Started) {
             let called: BTreeSet<_> = self.calls.values().flat_map(StepCalls::called_actions).collect();
-            self.add_consequence(LineKind::Main, "Not executed", actions::numbers(&self.actions.not_made(&called)));
+            self.add_consequence(LineKind::Main, "Not executed", actions::numbers(&self.actions.not_executed(&called)));
         }
     }
 

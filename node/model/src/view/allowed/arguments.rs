@@ -15,7 +15,7 @@ use super::diff::Differ;
 use super::kinds::KindHint;
 use super::place::{self, ArgumentInfo, PathPart, Rule, name, pointer, quoted_unless_plain};
 use super::row::{ArgumentOrigin, EMPTY, HIDDEN, THE_FIELD, THE_RESULT};
-use super::{Argument, Call, Input, Name, Sums, View, is_long, joined, kinds};
+use super::{AllowedCall, Argument, Input, Name, Sums, View, is_long, joined, kinds};
 use crate::sentence::is_label;
 use crate::view::actions::Action;
 use crate::view::money;
@@ -49,7 +49,7 @@ pub(super) enum Source<'a> {
 }
 
 struct ArgumentWalker<'a> {
-    call: &'a mut Call,
+    call: &'a mut AllowedCall,
     root: &'a Value,
     source: Source<'a>,
     rules: Vec<Rule<'a>>,
@@ -64,7 +64,13 @@ struct ArgumentWalker<'a> {
 }
 
 /// Sets the arguments and the sums of the call.
-pub(super) fn fill(call: &mut Call, root: &Value, source: Source<'_>, format: AnyFormat<'_>, budget: &mut Budget) {
+pub(super) fn fill(
+    call: &mut AllowedCall,
+    root: &Value,
+    source: Source<'_>,
+    format: AnyFormat<'_>,
+    budget: &mut Budget,
+) {
     call.sums = Sums::new(format.locale());
     let action = if let Source::Action(action, _) = source { Some(action) } else { None };
     let mut walk = ArgumentWalker {
@@ -93,7 +99,7 @@ pub(super) fn fill(call: &mut Call, root: &Value, source: Source<'_>, format: An
     place::make_labels_unique(&mut call.arguments);
 }
 
-impl Call {
+impl AllowedCall {
     fn count(&mut self, key: &str, label: String, found: &Result<Money, Doubt>) {
         if let Err(doubt) = found {
             let warning = format!("“{label}” {doubt}. It is shown as the tool gets it.");

@@ -7,7 +7,7 @@ use quorate_statemachine::shard::actions::view::RESULT_BYTES_MAX;
 use super::arguments::{self, Budget, ROOM, Source};
 use super::history::with_values;
 use super::place::TITLE_CHARS_MAX;
-use super::{Argument, Call, Corrected, state_text};
+use super::{AllowedCall, Argument, Corrected, state_text};
 use crate::sentence::title;
 use crate::view::Actions;
 use crate::view::actions::{Action, BoundCall};
@@ -22,7 +22,7 @@ pub(super) struct Builder<'a> {
     format: AnyFormat<'a>,
     pub(super) budget: Budget,
     /// An action with the latest rule, and what all calls with that rule have in common.
-    latest: Option<(Action, Call)>,
+    latest: Option<(Action, AllowedCall)>,
 }
 
 /// The start of a tool's text, on one line.
@@ -46,7 +46,7 @@ impl<'a> Builder<'a> {
         Self { actions, format, budget: Budget { room: ROOM, ..Budget::default() }, latest: None }
     }
 
-    fn blank_call(&mut self, action: &Action) -> Call {
+    fn blank_call(&mut self, action: &Action) -> AllowedCall {
         if let Some((_, call)) = self.latest.as_ref().filter(|(latest, _)| has_same_rule(latest, action)) {
             return call.clone();
         }
@@ -54,25 +54,25 @@ impl<'a> Builder<'a> {
         let definition = self.actions.definitions.get(&action.tool);
         let own_title = definition.and_then(|it| excerpt(it.title.as_deref()?, TITLE_CHARS_MAX));
         let name = action.tool.split_once('/').map_or(action.tool.as_str(), |(_, name)| name);
-        let call = Call {
+        let call = AllowedCall {
             tool: visible(&action.tool),
             title: own_title.unwrap_or_else(|| visible(&title(name))),
             description: definition.and_then(|it| excerpt(it.description.as_deref()?, DESCRIPTION_CHARS_MAX)),
             destination: definition.and_then(|it| it.destination.as_deref()).map(visible),
             is_destructive: definition.is_some_and(|it| it.destructive == Some(true)),
-            ..Call::default()
+            ..AllowedCall::default()
         };
         self.latest = Some((action.clone(), call.clone()));
         call
     }
 
-    pub(super) fn action(&mut self, action: &Action) -> Call {
-        let mut call = Call {
+    pub(super) fn action(&mut self, action: &Action) -> AllowedCall {
+        let mut call = AllowedCall {
             action: Some(action.action),
             template: action.headline.clone(),
             needs: action.needs.clone(),
             exact: exact_json(&action.arguments),
-            step: action.made_in.clone(),
+            step: action.executed_in.clone(),
             state: action.state.clone(),
             tag: (action.state != "open").then(|| state_text(&action.state)),
             result: action.result.as_str().filter(|result| !result.is_empty()).map(start_of_result),
@@ -95,7 +95,7 @@ impl<'a> Builder<'a> {
     }
 
     /// Takes the old values from the view of the agent's own call, which has their currency.
-    fn add_corrections(&mut self, call: &mut Call, action: &Action) {
+    fn add_corrections(&mut self, call: &mut AllowedCall, action: &Action) {
         let values = action.corrected.iter().filter_map(|it| Some((it.pointer.as_str(), it.from.as_ref()?)));
         let arguments = with_values(&action.arguments, values);
         let original = self.action(&Action { arguments, corrected: Vec::new(), ..action.clone() });
@@ -111,14 +111,14 @@ impl<'a> Builder<'a> {
         }
     }
 
-    pub(super) fn bound(&mut self, bound: &BoundCall) -> Call {
+    pub(super) fn bound(&mut self, bound: &BoundCall) -> AllowedCall {
         let tool = bound.tool.as_deref().map_or_else(|| "Receipt".to_owned(), visible);
-        let mut call = Call {
+        let mut call = AllowedCall {
             title: tool.clone(),
             tool,
             exact: exact_json(&bound.arguments),
             step: bound.step.clone(),
-            ..Call::default()
+            ..AllowedCall::default()
         };
         let values = Value::from(bound.arguments.clone());
         arguments::fill(&mut call, &values, Source::Data(&bound.paths), self.format, &mut self.budget);

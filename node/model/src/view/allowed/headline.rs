@@ -14,7 +14,7 @@ use quorate_statemachine::shard::actions::secrets::overlaps;
 
 use super::row::ArgumentOrigin;
 use super::sums::Sum;
-use super::{Allowed, Argument, Call, Subject, Sums, View};
+use super::{Allowed, AllowedCall, Argument, Subject, Sums, View};
 use crate::sentence::quantity;
 use crate::view::visible::visible;
 
@@ -52,12 +52,12 @@ impl Headline {
         Self { parts: vec![Phrase { text: text.into(), is_value: false }] }
     }
 
-    pub(super) fn of(call: &Call) -> Self {
+    pub(super) fn of(call: &AllowedCall) -> Self {
         let parts = call.template.as_deref().filter(|_| call.has_rows()).and_then(showing::parts);
         parts.map_or_else(|| Self::inferred(call), |parts| Self::filled(call, &parts))
     }
 
-    pub(super) fn filled(call: &Call, template: &[Part<'_>]) -> Self {
+    pub(super) fn filled(call: &AllowedCall, template: &[Part<'_>]) -> Self {
         let phrase = |part: &Part<'_>| match part {
             Part::Text(text) => Phrase { text: visible(text), is_value: false },
             Part::Pointer(pointer) => Phrase { text: call.brief(pointer), is_value: true },
@@ -66,7 +66,7 @@ impl Headline {
     }
 
     /// Builds a headline for a call without a template, such as “Refund: €48.00, account “DE02””.
-    fn inferred(call: &Call) -> Self {
+    fn inferred(call: &AllowedCall) -> Self {
         let mut headline = Self::fixed(&call.title);
         let mut add = |label: &str, value: String| {
             let separator = if headline.parts.len() == 1 { ":" } else { "," };
@@ -117,16 +117,16 @@ impl Allowed {
         self.headline().to_string()
     }
 
-    fn count(&self, calls: &[&Call]) -> String {
+    fn count(&self, calls: &[&AllowedCall]) -> String {
         let noun = if calls.iter().all(|call| call.action.is_some()) { "action" } else { "call" };
         let count = quantity(calls.len() as u64, noun);
-        let mut tools = BTreeMap::<&str, Vec<&Call>>::new();
+        let mut tools = BTreeMap::<&str, Vec<&AllowedCall>>::new();
         for call in calls {
             tools.entry(&call.tool).or_default().push(call);
         }
         let with_amounts =
-            |start: String, call: &Call| [vec![start], amounts(&self.sums, &call.tool)].concat().join(", ");
-        let of_tool = |calls: &Vec<&Call>| {
+            |start: String, call: &AllowedCall| [vec![start], amounts(&self.sums, &call.tool)].concat().join(", ");
+        let of_tool = |calls: &Vec<&AllowedCall>| {
             let count = if calls.len() == 1 { String::new() } else { format!("{} × ", calls.len()) };
             with_amounts(format!("{count}{}", calls[0].title), calls[0])
         };
@@ -140,7 +140,7 @@ impl Allowed {
     }
 }
 
-impl Call {
+impl AllowedCall {
     /// The values at a pointer, which can have `*`, for a sentence.
     pub(super) fn brief(&self, pointer: &str) -> String {
         if let Some(sum) = self.sums.all.iter().find(|sum| sum.key == pointer) {

@@ -9,7 +9,7 @@ use quorate_statemachine::shard::actions::secrets::overlaps;
 
 use super::builder::Builder;
 use super::headline::{brief, in_sentence, quoted};
-use super::{Call, Headline};
+use super::{AllowedCall, Headline};
 use crate::sentence::{list, quantity, title};
 use crate::view::actions::{Action, AttributedAmendment, Objection, ObjectionKind, Reason, amount_at};
 use crate::view::shown::AnyFormat;
@@ -106,7 +106,7 @@ fn attempt(action: &Action, actions: &Actions, format: AnyFormat<'_>) -> String 
 }
 
 /// Describes what a call attempts, such as “to refund €4,800.00”. It ends with the value that broke the rule.
-fn deed(action: &Action, call: &Call, pointer: Option<&str>) -> String {
+fn deed(action: &Action, call: &AllowedCall, pointer: Option<&str>) -> String {
     let template = action.headline.as_deref().and_then(showing::parts).unwrap_or_default();
     let end =
         pointer.map_or(template.len().checked_sub(1), |it| template.iter().position(|own| *own == Part::Pointer(it)));
@@ -131,7 +131,13 @@ fn label(action: &Action, pointer: &str) -> String {
 }
 
 /// `is_first`: whether the sentence before has named the argument and its value.
-fn requirement(check: &Reason, is_first: bool, action: &Action, call: &Call, format: AnyFormat<'_>) -> Option<String> {
+fn requirement(
+    check: &Reason,
+    is_first: bool,
+    action: &Action,
+    call: &AllowedCall,
+    format: AnyFormat<'_>,
+) -> Option<String> {
     let pointer = check.pointer.as_deref()?;
     let relation = Relation::ALL.into_iter().find(|relation| Some(relation.name()) == check.relation.as_deref())?;
     if action.secrets.iter().any(|secret| overlaps(pointer, secret)) {

@@ -49,12 +49,12 @@ const SUMMED_REPEATS_MAX: u32 = 100;
 #[derive(Clone, Debug, Default)]
 pub struct Allowed {
     /// The actions in their order, and then the calls that `tools` and `receipts` allow.
-    pub calls: Vec<Call>,
+    pub calls: Vec<AllowedCall>,
     /// What the approval showed before a rework, and nothing has replaced.
-    pub removed: Vec<Call>,
+    pub removed: Vec<AllowedCall>,
     /// The run's other actions that were begun.
-    pub made: Vec<Call>,
-    pub left_out: Vec<Call>,
+    pub executed: Vec<AllowedCall>,
+    pub left_out: Vec<AllowedCall>,
     /// A sentence for each of the run's first refused calls.
     pub attempts: Vec<String>,
     /// A sentence for each time that a person has left out or corrected.
@@ -80,7 +80,7 @@ enum Subject {
 
 /// An action, or a call that a rule of `tools` or `receipts` allows.
 #[derive(Clone, Debug, Default)]
-pub struct Call {
+pub struct AllowedCall {
     /// The number of the action, or `None` if the call is no action.
     pub action: Option<u32>,
     /// The tool as `SERVER/TOOL`, or “Receipt”.
@@ -156,8 +156,8 @@ impl Allowed {
             allowed.calls.push(call);
         }
         let removed = replaced.into_iter().filter(|old| !rework::was_begun(old));
-        allowed.removed = removed.map(|old| Call { tag: Some("Removed"), ..builder.action(old) }).collect();
-        allowed.made = actions.made.iter().map(|action| builder.action(action)).collect();
+        allowed.removed = removed.map(|old| AllowedCall { tag: Some("Removed"), ..builder.action(old) }).collect();
+        allowed.executed = actions.executed.iter().map(|action| builder.action(action)).collect();
         allowed.attempts = history::attempts(actions, format);
         allowed.limits = Findings::of(actions, format);
         allowed.reasons =
@@ -176,7 +176,7 @@ impl Allowed {
         let sums = Sums::new(format.locale());
         let mut allowed = Self { too_large: actions.too_large, sums, subject: Subject::Run, ..Self::default() };
         for action in &actions.actions {
-            let call = Call { tag: Some(state_text(&action.state)), ..builder.action(action) };
+            let call = AllowedCall { tag: Some(state_text(&action.state)), ..builder.action(action) };
             if !matches!(action.state.as_str(), "skipped" | "not_made" | "left_out") {
                 allowed.sums.add(&call.sums);
             }
@@ -236,7 +236,7 @@ impl Allowed {
     /// The labels, if the calls fit into one table: several actions of one tool, with the same few short arguments.
     pub fn columns(&self) -> Option<Vec<&str>> {
         let [first, _, ..] = &self.calls[..] else { return None };
-        let is_alike = |call: &Call| {
+        let is_alike = |call: &AllowedCall| {
             let has_same_rows =
                 call.arguments.iter().map(|row| &row.name).eq(first.arguments.iter().map(|row| &row.name));
             has_same_rows && call.tool == first.tool && call.action.is_some() && call.dropped.is_empty()
@@ -264,7 +264,7 @@ impl Allowed {
     }
 }
 
-impl Call {
+impl AllowedCall {
     /// False if it had no room for them, and shows its JSON.
     fn has_rows(&self) -> bool {
         self.arguments.iter().all(|row| !row.pointer.is_empty())

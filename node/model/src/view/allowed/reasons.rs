@@ -30,7 +30,8 @@ fn with_amounts(reason: &Reason, actions: &Actions, format: AnyFormat<'_>) -> Op
     if !matches!(relation, "above" | "at_least" | "below" | "at_most") {
         return None;
     }
-    let of_tool: Vec<_> = actions.actions.iter().chain(&actions.made).filter(|action| action.tool == tool).collect();
+    let of_tool: Vec<_> =
+        actions.actions.iter().chain(&actions.executed).filter(|action| action.tool == tool).collect();
     let title = of_tool.first()?.title(pointer);
     let name = title.unwrap_or(pointer.trim_start_matches('/'));
     let relation = relation.replace('_', " ");

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::diff::Differ;
 use super::row::NOT_GIVEN;
-use super::{Argument, Call, View, joined};
+use super::{AllowedCall, Argument, View, joined};
 use crate::line_ends;
 use crate::view::actions::Action;
 use crate::view::visible::visible_lines;
@@ -30,7 +30,7 @@ pub(super) fn take_replaced<'a>(new: &Action, replaced: &mut Vec<&'a Action>) ->
     Some(replaced.remove(position))
 }
 
-pub(super) fn compare(call: &mut Call, old: Call, differ: &mut Differ) {
+pub(super) fn compare(call: &mut AllowedCall, old: AllowedCall, differ: &mut Differ) {
     call.tag = Some(super::CHANGED_TAG);
     let before: BTreeMap<&str, &Argument> = old.arguments.iter().map(|row| (row.name.as_str(), row)).collect();
     for row in &mut call.arguments {

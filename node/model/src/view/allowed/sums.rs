@@ -6,7 +6,7 @@ use agentprocess::json::{Object, Value};
 use quorate_proto::amount::Amount;
 use quorate_proto::money::Money;
 
-use super::Call;
+use super::AllowedCall;
 use super::arguments::{self, Budget, Source};
 use crate::sentence::quantity;
 use crate::view::shown::AnyFormat;
@@ -39,7 +39,7 @@ impl Sums {
 
     /// Sums the fields in run data whose unit is a currency. `source` names their step, and is empty for inputs.
     pub fn of_data(source: &str, values: &Object, format: AnyFormat<'_>) -> Self {
-        let mut call = Call { tool: source.to_owned(), ..Call::default() };
+        let mut call = AllowedCall { tool: source.to_owned(), ..AllowedCall::default() };
         arguments::fill(
             &mut call,
             &Value::from(values.clone()),

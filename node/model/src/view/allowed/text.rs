@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use super::{Allowed, Argument, CANNOT_BE_UNDONE, Call, Change, Line, Span, Subject, View};
+use super::{Allowed, AllowedCall, Argument, CANNOT_BE_UNDONE, Change, Line, Span, Subject, View};
 
 /// Starts each further line of a value, so that it cannot pose as an argument.
 const NEXT_LINE: &str = "\n    | ";
@@ -27,7 +27,7 @@ impl Allowed {
         let others = [
             ("Left out:", &self.left_out),
             ("No longer proposed:", &self.removed),
-            ("Earlier in this run:", &self.made),
+            ("Earlier in this run:", &self.executed),
         ];
         let mut described = BTreeSet::new();
         for call in &self.calls {
@@ -57,7 +57,7 @@ impl Allowed {
     }
 }
 
-impl Call {
+impl AllowedCall {
     fn write(&self, text: &mut String, has_own_sums: bool) {
         let number = self.action.map_or_default(|number| format!("Action {number}: "));
         let tag = self.tag.map_or_default(|tag| format!(" ({})", tag.to_lowercase()));

@@ -7,7 +7,7 @@ use agentprocess::Document;
 use agentprocess::json::Object;
 use agentprocess::time::Span;
 use futures_util::future::BoxFuture;
-use quorate_proto::shard::{Action, InstallVersion, Write, WriteContext};
+use quorate_proto::shard::{InstallVersion, Write, WriteAction, WriteContext};
 use quorate_proto::{Attempt, Caller, CallerKind, Capacity, RequestIdStatus, RunId, codec};
 
 use super::super::PeerCallError;
@@ -189,7 +189,7 @@ pub(super) fn start_run_with(fingerprint: [u8; 32], request: &str) -> Command {
             capacity: Capacity::Free,
         },
         evaluation: None,
-        action: Action::StartRun { run, process: "rest".to_owned(), version: 1, inputs, test: false },
+        action: WriteAction::StartRun { run, process: "rest".to_owned(), version: 1, inputs, test: false },
     };
     let id_status = RequestIdStatus::AtHome(Attempt { home: 0, number: 1 });
     Command::Shard(ShardCommand::Write { id_status, write: Box::new(write) })

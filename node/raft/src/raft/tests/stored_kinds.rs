@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use agentprocess::time::Timestamp;
 use quorate_proto::catalog::{CatalogCommand, KeyChange, NodeCommand};
 use quorate_proto::homes::HomesCommand;
-use quorate_proto::shard::{Action, Decision, ShardCommand};
+use quorate_proto::shard::{Decision, ShardCommand, WriteAction};
 use quorate_proto::{Command, GroupId, RequestCommand, RequestIdStatus, codec};
 use quorate_statemachine::catalog::keys::Key as CatalogKey;
 use quorate_statemachine::shard::event::{Delivery, Event, JournalRow, Record};
@@ -51,7 +51,7 @@ kinds! {
         Participant AttachedFile Aliases FourEyes ItemMarks Ready Item Inbox RunList Audit Ended LegalHold Stuck Timer Reminder OperatorReminders Request
         Fence FenceAge Fences Homes FreedRequest File FileChunk IncompleteFile FileExpiry FileUse DeletedFile Outbox Notice LastMessage
         WebhookMessage MessageOfRun WebhookQueue Deliveries DeliveryCounts OutboxDigestsFrom Gates GateReviews ToolRules ToolCalls
-        UnsettledCall CallBytes Choosers CallBackfill Plan Action ActionNumber PastCalls CallEntry ListedCall CallList ErasedRun Counter CounterUse CounterHold CounterExpiry
+        UnreconciledCall CallBytes Choosers CallBackfill Plan Action ActionNumber PastCalls CallEntry ListedCall CallList ErasedRun Counter CounterUse CounterHold CounterExpiry
         Doubts LostRun FollowUp Question Days
         Usage Reindex FigureCursor Uncounted Tally Readers Limited ReaderBackfill Exception ScheduledTime RunKey
         WritePauses ParkedStep Waivers ActionContext LateUse Recount FormerPeriods CallSecrets CallTerm CallTermCount;
@@ -68,11 +68,11 @@ kinds! {
         DeleteFiles RecordMessages Remind InstallWithWorkflows ForgetFiles ResetClock Homes CountRuns HandOver
         HandOverWithAlias HandOverNamed ReviewApprovals FenceTime
         InstallRules Webhook Tell EndSamples SetDays Counter InstallPauses;
-    Action: StartRun Claim Renew Submit Escalate Decide Cancel SendEvent Upload Hold Release ClaimIfReady
+    WriteAction: StartRun Claim Renew Submit Escalate Decide Cancel SendEvent Upload Hold Release ClaimIfReady
         EscalateByOperator Reassign RequestStop DeclineStop GiveBack Report EndClaim ReturnByOperator
         TakeItem ReleaseItem StartBound SendEventByKey RemoveReader RecordCalls FreeCall ReportTokens Comment TakeStep SubmitAndTake
-        SettleCall Confirm;
-    Decision: Completed Approved Rejected Returned Failed ApprovedAmong Skipped MadeByHand LeftOut Corrected;
+        ReconcileCall Confirm;
+    Decision: Completed Approved Rejected Returned Failed ApprovedAmong Skipped ExecutedByHand LeftOut Corrected;
     RequestIdStatus: AtHome Reserved Used;
     RequestCommand: Reserve Fence Release;
     HomesCommand: Set Send Receive ForgetFreed;
@@ -153,7 +153,7 @@ impl Kinds {
             ShardCommand::Write { id_status, write } => {
                 self.add(id_status);
                 self.add(&write.action);
-                if let Action::Decide(decide) = &write.action {
+                if let WriteAction::Decide(decide) = &write.action {
                     self.add(&decide.decision);
                 }
             }

@@ -5,7 +5,7 @@ use agentprocess::{EvidenceKind, IssueList};
 use quorate_proto::{PageSize, Refusal};
 use serde::{Deserialize, Serialize};
 
-use super::call::Call;
+use super::call::ApiCall;
 use super::schema::ROOT;
 use crate::api::envelope::invalid;
 use crate::api::lists::page::{DEFAULT_PAGE_BYTES, page_of};
@@ -142,7 +142,7 @@ impl Arguments {
     }
 }
 
-impl Call {
+impl ApiCall {
     /// SHA-256 over tool, caller and arguments in the NUM-COMPARE form. Two calls are the same if their fingerprints
     /// are equal (IDEM-SAME, IDEM-IDENTITY).
     pub(crate) fn fingerprint(&self) -> [u8; 32] {

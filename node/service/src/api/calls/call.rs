@@ -40,7 +40,7 @@ const NO_LEADER: &str = "no node leads the shard of this run";
 
 /// A tool call with valid arguments.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Call {
+pub(crate) struct ApiCall {
     pub(crate) caller: Caller,
     pub(crate) tool: ToolId,
     pub(crate) arguments: Arguments,
@@ -53,7 +53,7 @@ pub(crate) struct Call {
 /// A request to the API of another node.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum PeerRequest {
-    Call(Box<Call>),
+    Call(Box<ApiCall>),
     /// No served release sends this or the other unused variant. They keep the positions of the later ones.
     Unused1,
     Changes(ChangesQuery),
@@ -90,11 +90,11 @@ fn decode_response(node: u64, response: &[u8]) -> Result<PeerResponse, Unavailab
 
 impl Api {
     /// Executes a call on the leader of its shard, or here if any node can execute it.
-    pub(crate) fn route(&self, call: Call) -> BoxFuture<'_, Envelope> {
+    pub(crate) fn route(&self, call: ApiCall) -> BoxFuture<'_, Envelope> {
         Box::pin(self.route_until_done(call))
     }
 
-    async fn route_until_done(&self, mut call: Call) -> Envelope {
+    async fn route_until_done(&self, mut call: ApiCall) -> Envelope {
         call.shard = call.shard.or_else(|| self.shard_of(&call));
         let mut copies = Vec::new();
         loop {
@@ -133,7 +133,7 @@ impl Api {
 
     /// Sends the call to the leader of its shard until it answers. Returns `None` if this node is the leader. Adds the
     /// copies that may still run to `copies`.
-    async fn forward(&self, group: GroupId, call: &Call, copies: &mut Vec<LateAnswer>) -> Option<CallResponse> {
+    async fn forward(&self, group: GroupId, call: &ApiCall, copies: &mut Vec<LateAnswer>) -> Option<CallResponse> {
         let (mut request, mut named, mut hops, mut searching_since) = (None, None, 0, Instant::now());
         loop {
             match named.take().map_or_else(|| self.groups.leader(group), Leader::Node) {
@@ -207,7 +207,7 @@ impl Api {
         codec::encode(&response)
     }
 
-    async fn execute_forwarded(&self, call: &Call) -> CallResponse {
+    async fn execute_forwarded(&self, call: &ApiCall) -> CallResponse {
         match call.shard.map(|shard| self.groups.leader(GroupId::Shard(shard))) {
             Some(Leader::Here) | None => Box::pin(self.execute(call)).await,
             Some(Leader::Node(node)) => CallResponse::NotLeader(Some(node)),
@@ -226,7 +226,7 @@ impl Api {
 
     /// Tells the shard that the cluster may not act, for the calls that depend on it. A replaced cluster would lose each write, so it records
     /// only the outcomes of running calls.
-    fn with_hold<'a>(&self, call: &'a Call) -> Result<Cow<'a, Call>, Refusal> {
+    fn with_hold<'a>(&self, call: &'a ApiCall) -> Result<Cow<'a, ApiCall>, Refusal> {
         if let Some(blocker) = self.groups.authority().stops(BlockedWork::Writes)
             && call.tool.tool().writes
             && call.tool != ToolId::EndCall
@@ -254,7 +254,7 @@ impl Api {
     }
 
     /// The shard knows only that the cluster may not act. This adds the reason to its refusal.
-    fn with_blocker(&self, call: &Call, mut refusal: Refusal) -> Refusal {
+    fn with_blocker(&self, call: &ApiCall, mut refusal: Refusal) -> Refusal {
         let is_blocked = refusal.code == Code::Retry || refusal.issues == ["cluster_held"];
         if is_blocked
             && call.caller.has(Grant::Held)
@@ -268,7 +268,7 @@ impl Api {
         refusal
     }
 
-    async fn execute(&self, call: &Call) -> CallResponse {
+    async fn execute(&self, call: &ApiCall) -> CallResponse {
         let call = match self.with_hold(call) {
             Ok(call) => call,
             Err(refusal) => return CallResponse::Done(envelope::refused(&refusal)),

@@ -8,7 +8,7 @@ use agentprocess::json::{Object, Value};
 use agentprocess::{Question, QuestionKind};
 use futures_util::future::BoxFuture;
 use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
-use quorate_proto::shard::{Action, Decision, Submission, Write};
+use quorate_proto::shard::{Decision, Submission, Write, WriteAction};
 use quorate_proto::{Caller, Evaluation, Refusal, RunRevision};
 use quorate_statemachine::shard::read::{self, EvaluationInput};
 use quorate_views::Fields as _;
@@ -60,11 +60,11 @@ fn evaluator_request(material: EvaluationInput, submission: Option<&Submission>)
     EvaluatorRequest { questions: material.questions, json }
 }
 
-fn submission(action: &Action) -> Option<&Submission> {
+fn submission(action: &WriteAction) -> Option<&Submission> {
     if let Some((_, submission)) = action.submitted() {
         return Some(submission);
     }
-    let Action::Decide(decide) = action else { return None };
+    let WriteAction::Decide(decide) = action else { return None };
     if let Decision::Completed(submission) = &decide.decision { Some(submission) } else { None }
 }
 

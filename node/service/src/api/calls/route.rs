@@ -7,7 +7,7 @@ use quorate_proto::{GroupId, Refusal, RunId};
 use quorate_statemachine::catalog::read as catalog;
 use quorate_statemachine::layout::known_home;
 
-use super::call::Call;
+use super::call::ApiCall;
 use crate::api::envelope::retry;
 use crate::api::signing::token;
 use crate::api::{Api, ToolId};
@@ -40,7 +40,7 @@ impl Api {
 
     /// The shard that must execute a call. `None` if any node can execute it, which includes refusing an invalid run id
     /// or token. The id or token is not verified here.
-    pub(crate) fn shard_of(&self, call: &Call) -> Option<u16> {
+    pub(crate) fn shard_of(&self, call: &ApiCall) -> Option<u16> {
         let shards = self.groups.shards();
         let shard = match call.tool {
             ToolId::Describe

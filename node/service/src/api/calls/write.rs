@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use agentprocess::json::{Object, Value};
-use quorate_proto::shard::{Action, Write};
+use quorate_proto::shard::{Write, WriteAction};
 use quorate_proto::{Claim, Command, Grant, GroupId, Refusal, Reply, RunRevision};
 use quorate_statemachine::coordinator::{Coordinator, NextAction};
 use quorate_statemachine::shard::data::hex;
@@ -18,7 +18,7 @@ use quorate_views::run::EventAnswer;
 use quorate_views::server::Upload;
 use quorate_views::texts::DO_NOT_CALL;
 
-use super::call::Call;
+use super::call::ApiCall;
 use super::route::group_of;
 use crate::api::Api;
 use crate::api::envelope::{ToolError, ToolResult, retry, storage_error};
@@ -33,7 +33,7 @@ use crate::api::usage_limits::Admission;
 impl Api {
     /// Executes `action` in a shard. An earlier try of `start_run` may have chosen another shard. All other calls name
     /// their shard.
-    pub(crate) async fn write(&self, call: &Call, shard: u16, action: Action) -> ToolResult {
+    pub(crate) async fn write(&self, call: &ApiCall, shard: u16, action: WriteAction) -> ToolResult {
         self.write_new(&Admission::FREE, call, shard, self.new_write(call, action)?).await
     }
 
@@ -41,7 +41,7 @@ impl Api {
     pub(crate) async fn write_new(
         &self,
         admission: &Admission,
-        call: &Call,
+        call: &ApiCall,
         shard: u16,
         mut write: Write,
     ) -> ToolResult {
@@ -55,15 +55,15 @@ impl Api {
         self.tool_result(call, reply).await
     }
 
-    pub(crate) fn new_write(&self, call: &Call, action: Action) -> Result<Write, Refusal> {
+    pub(crate) fn new_write(&self, call: &ApiCall, action: WriteAction) -> Result<Write, Refusal> {
         self.write_with_fingerprint(call, call.fingerprint(), action)
     }
 
     pub(crate) fn write_with_fingerprint(
         &self,
-        call: &Call,
+        call: &ApiCall,
         fingerprint: [u8; 32],
-        action: Action,
+        action: WriteAction,
     ) -> Result<Write, Refusal> {
         Ok(Write {
             caller: call.caller.clone(),
@@ -78,7 +78,7 @@ impl Api {
     /// Proposes what the [`Coordinator`] of a write asks for, until the write has an outcome.
     pub(crate) async fn coordinate(&self, write: Write, target: u16) -> Result<Reply, ToolError> {
         // An upload has looked for the home already.
-        let is_upload = matches!(write.action, Action::Upload { .. });
+        let is_upload = matches!(write.action, WriteAction::Upload { .. });
         let home = if is_upload { target } else { self.home_of(&write.caller.org, &write.request) };
         let can_count_late = can_count_late(&write.action);
         let reservations = reservations_of(&write.action);
@@ -120,7 +120,7 @@ impl Api {
         }
     }
 
-    async fn tool_result(&self, call: &Call, reply: Reply) -> ToolResult {
+    async fn tool_result(&self, call: &ApiCall, reply: Reply) -> ToolResult {
         let mut data = Object::new();
         match reply {
             Reply::Run(revision) => return self.run_view(call, revision).await,
@@ -185,7 +185,7 @@ impl Api {
             | Reply::Leaving(_)
             | Reply::EventSentTo { .. }
             | Reply::Taken { .. }
-            | Reply::CallSettled(_)
+            | Reply::CallReconciled(_)
             | Reply::CounterFull(_)
             | Reply::Reminded(_) => {
                 return Err(retry("unexpected reply of the shard").into());
@@ -194,7 +194,7 @@ impl Api {
         Ok(data.into())
     }
 
-    pub(crate) async fn run_view(&self, call: &Call, revision: RunRevision) -> ToolResult {
+    pub(crate) async fn run_view(&self, call: &ApiCall, revision: RunRevision) -> ToolResult {
         let state = self.groups.state_with_own_writes(group_of(revision.run)).await?;
         let view = read::run_at(&state, &self.definitions, &revision).map_err(|e| storage_error(&e))?;
         let mut view = view.ok_or_else(run_not_found)?;
@@ -204,7 +204,7 @@ impl Api {
         Ok(view)
     }
 
-    pub(crate) async fn claim_view(&self, call: &Call, revision: RunRevision, claim: Claim) -> ToolResult {
+    pub(crate) async fn claim_view(&self, call: &ApiCall, revision: RunRevision, claim: Claim) -> ToolResult {
         let token = self.token(&call.caller.org, &claim).await?;
         let state = self.groups.state_with_own_writes(group_of(revision.run)).await?;
         let view = read::claim_view(&state, &self.definitions, &revision, &claim).map_err(|e| storage_error(&e))?;

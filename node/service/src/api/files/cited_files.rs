@@ -12,7 +12,7 @@ use quorate_statemachine::shard::read;
 use quorate_statemachine::store::Fatal;
 
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::envelope::invalid;
 
 type FileChecks = BTreeMap<FileId, FileCheck>;
@@ -25,7 +25,7 @@ impl Api {
     /// state of the run's shard shows that the call `is_allowed`. Otherwise they count as missing, and are only looked up.
     pub(crate) async fn submission(
         &self,
-        call: &Call,
+        call: &ApiCall,
         shard: u16,
         is_allowed: impl FnOnce(&GroupState) -> Result<bool, Fatal>,
     ) -> Result<Submission, Refusal> {
@@ -68,7 +68,7 @@ impl Api {
     /// The evidence of the work that the person can complete an escalated step with (CHK-CANDIDATE).
     async fn candidate_evidence(
         &self,
-        call: &Call,
+        call: &ApiCall,
         shard: u16,
     ) -> Result<Option<Vec<(EvidenceKind, String)>>, Refusal> {
         let (run, item) = (call.arguments.string("runId"), call.arguments.string("workItemId"));

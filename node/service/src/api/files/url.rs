@@ -13,7 +13,7 @@ use quorate_views::run::{Data, RunAnswer, StepEntry};
 use quorate_views::work_item::{Escalation, WorkItem};
 
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::signing::keys::{Key, KeyUse};
 
 /// Creates the file URLs of one view.
@@ -36,7 +36,7 @@ pub(crate) struct UrlQuery {
 
 impl Api {
     /// Signs the file URLs of a view as of `at`.
-    pub(crate) fn signer<'a>(&self, call: &'a Call, key: &'a Key, at: Timestamp) -> UrlSigner<'a> {
+    pub(crate) fn signer<'a>(&self, call: &'a ApiCall, key: &'a Key, at: Timestamp) -> UrlSigner<'a> {
         let expires = at.plus(self.settings.url_ttl);
         UrlSigner { key, public_url: &call.public_url, org: &call.caller.org, expires }
     }

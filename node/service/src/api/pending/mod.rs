@@ -14,12 +14,12 @@ use quorate_views::pending_call::{PendingCall, PendingCallAnswer};
 
 use crate::api::Api;
 use crate::api::calls::arguments::Arguments;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::envelope::ToolResult;
 use crate::api::resources::RUN;
 
 impl Api {
-    pub(crate) async fn pending_call(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn pending_call(&self, call: &ApiCall) -> ToolResult {
         Ok(PendingCallAnswer { call: self.changed_call(&call.caller, &call.arguments).await? }.into_json())
     }
 

@@ -15,7 +15,7 @@ use quorate_views::pending_call::{FoundCall, NewPendingCall, PendingCallInputs, 
 use super::history::{History, ListedCall};
 use super::run::CallRun;
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::envelope::ToolResult;
 
 /// The start of a repeated call's name. Runs have it in their inputs, and later calls look for it there, so it never changes.
@@ -66,7 +66,7 @@ struct Warning {
 }
 
 impl Api {
-    pub(crate) async fn find_call(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn find_call(&self, call: &ApiCall) -> ToolResult {
         let (agent, arguments) = (&call.caller, &call.arguments);
         let flag = |name| arguments.fields().get(name) == Some(&Value::Bool(true));
         let request = Request {

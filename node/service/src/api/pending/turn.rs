@@ -11,7 +11,7 @@ use quorate_views::pending_call::{Obstacle, PendingCallInputs, RunProgress, Turn
 use super::history::{History, ListedCall};
 use super::run::CallRun;
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::envelope::ToolResult;
 
 /// Maximum number of pages searched for the agent's last call that is done. That is about 1,000 calls.
@@ -26,7 +26,7 @@ struct Queue<'a> {
 }
 
 impl Api {
-    pub(crate) async fn turn(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn turn(&self, call: &ApiCall) -> ToolResult {
         let (reader, arguments) = (&call.caller, &call.arguments);
         let own = self.call_run(reader, &arguments.required_string("runId")?).await?;
         let history = History::new(self, reader, own.process(), (PendingCallInputs::AGENT, &own.inputs.agent));

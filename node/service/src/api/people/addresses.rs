@@ -4,7 +4,7 @@
 
 use quorate_model::admin::WaitingItem;
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Assigned, Caller, Code, GroupId, Reassign, Refusal, WorkFilter, WorkItemId};
 use quorate_statemachine::catalog::names::id_of;
 
@@ -44,18 +44,18 @@ impl Api {
 
     async fn move_item(&self, former: &Caller, present: &Caller, item: WorkItemId, new: &str) -> Result<(), Refusal> {
         // An item that she has taken from a group cannot be reassigned, so she takes it again.
-        match self.change_item(former, item, Action::ReleaseItem { item }).await {
-            Ok(()) => self.change_item(present, item, Action::TakeItem { item }).await,
+        match self.change_item(former, item, WriteAction::ReleaseItem { item }).await {
+            Ok(()) => self.change_item(present, item, WriteAction::TakeItem { item }).await,
             Err(refusal) if refusal.issues == ["not_taken"] => {
                 let (to, reason) = (Assigned::Person(new.to_owned()), REASON.to_owned());
                 let reassign = Box::new(Reassign { item, to, reason, announced: 0 });
-                self.change_item(former, item, Action::Reassign(reassign)).await
+                self.change_item(former, item, WriteAction::Reassign(reassign)).await
             }
             Err(refusal) => Err(refusal),
         }
     }
 
-    async fn change_item(&self, caller: &Caller, item: WorkItemId, action: Action) -> Result<(), Refusal> {
+    async fn change_item(&self, caller: &Caller, item: WorkItemId, action: WriteAction) -> Result<(), Refusal> {
         let id = ChangeId { request: random_bytes()?, body: [0; 16] };
         self.repair_run(caller, id, item.run, action).await
     }

@@ -2,7 +2,7 @@
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::ask;
-use quorate_proto::shard::{Action, Write};
+use quorate_proto::shard::{Write, WriteAction};
 use quorate_proto::{Caller, GroupId, KeyHolder, Refusal, Reply, RunId};
 use quorate_statemachine::shard::run_keys::{key_id, key_text, no_open_run};
 use quorate_views::View as _;
@@ -10,7 +10,7 @@ use quorate_views::run::EventAnswer;
 use sha2::{Digest, Sha256};
 
 use crate::api::calls::arguments::Arguments;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::envelope::{ToolError, invalid, retry};
 use crate::api::{Api, ToolId, tools};
 
@@ -52,7 +52,7 @@ impl Api {
             context: self.settings.write_context(),
             evaluation: None,
             // Without a run, the write still finds the result of an earlier try, or fences that try.
-            action: Action::SendEventByKey { run, name: event.name, data: event.data.filter(|_| run.is_some()) },
+            action: WriteAction::SendEventByKey { run, name: event.name, data: event.data.filter(|_| run.is_some()) },
         };
         match self.unless_removed(Box::pin(self.coordinate(write, shard))).await? {
             Ok(Reply::EventSentTo { run, consumed_by }) => {
@@ -64,7 +64,7 @@ impl Api {
     }
 
     /// Applies the schema and the limits of `send_event`.
-    fn as_call(&self, caller: &Caller, event: &EventByKey) -> Result<Call, Refusal> {
+    fn as_call(&self, caller: &Caller, event: &EventByKey) -> Result<ApiCall, Refusal> {
         let tool = tools().iter().find(|tool| tool.id == ToolId::SendEvent);
         let tool = tool.ok_or_else(|| retry("this server has no tool send_event"))?;
         let mut given = Object::new();
@@ -73,7 +73,7 @@ impl Api {
             given.set("data", data.clone());
         }
         let arguments = Arguments::parse(tool, &self.settings, given.to_string().as_bytes())?;
-        Ok(Call { caller: caller.clone(), tool: tool.id, arguments, public_url: String::new(), shard: None })
+        Ok(ApiCall { caller: caller.clone(), tool: tool.id, arguments, public_url: String::new(), shard: None })
     }
 
     /// Follows a key from the home that this node knows to its present one. A shard that the key has left never starts a run with it,

@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use quorate_model::admin::{RunCalls, StuckStep, UnsettledQuery};
+use quorate_model::admin::{RunCalls, StuckStep, UnreconciledQuery};
 use quorate_model::view;
 use quorate_proto::ask::{self, for_reader};
 use quorate_proto::{Caller, Refusal, RunId, StuckList, codec};
@@ -34,14 +34,14 @@ impl Api {
     }
 
     /// The steps with calls that wait for a person, and the cursor of the next page. An owner gets those of their processes.
-    pub async fn unsettled_calls(
+    pub async fn unreconciled_calls(
         &self,
         reader: &Caller,
-        UnsettledQuery { process, cursor, limit }: &UnsettledQuery,
+        UnreconciledQuery { process, cursor, limit }: &UnreconciledQuery,
     ) -> Result<(Vec<StuckStep>, Option<String>), Refusal> {
         let limit = limit.unwrap_or(LIMIT_MAX).clamp(1, LIMIT_MAX);
         let query = |after| {
-            let list = StuckList::UnsettledCalls { process: process.clone() };
+            let list = StuckList::UnreconciledCalls { process: process.clone() };
             for_reader(reader, ask::Stuck { org: reader.org.clone(), list, after, limit })
         };
         let from = cursor.as_deref().map_or_else(|| Ok(Position::default()), read_position)?;

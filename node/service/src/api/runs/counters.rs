@@ -1,4 +1,4 @@
-//! Gets what a call needs before it begins: room in the counters of its limits, and its announcement
+//! Gets what a call needs before it begins: room in the counters of its limits, and its intent record
 //! (`docs/contributors/adr/action-limits.md`).
 
 use std::time::Duration;
@@ -9,7 +9,7 @@ use quorate_proto::counters::{CounterAnswer, CounterCommand, CounterQuery};
 use quorate_proto::limits::{
     Clearance, CounterId, CounterPlace, Fate, Hold, LimitUse, Needs, Obstacle, Reserve, UseId, limit_name,
 };
-use quorate_proto::shard::{Action, ShardCommand, Token};
+use quorate_proto::shard::{ShardCommand, Token, WriteAction};
 use quorate_proto::tools::CallEntry;
 use quorate_proto::{Command, GroupId, Refusal, Reply};
 use quorate_raft::groups::GroupState;
@@ -21,7 +21,7 @@ use tokio::time::{Instant, timeout};
 
 use super::late_uses::WAIT_MAX;
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::envelope::{retry, storage_error};
 use crate::api::lists::query::QUERY_LIMIT;
 
@@ -31,8 +31,8 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 pub(super) const UNEXPECTED: &str = "unexpected answer of the shard";
 
 /// The reservations that the proposer of a call has made, as far as it knows.
-pub(crate) fn reservations_of(action: &Action) -> Vec<(UseId, Hold)> {
-    let Action::RecordCalls { entry, .. } = action else { return Vec::new() };
+pub(crate) fn reservations_of(action: &WriteAction) -> Vec<(UseId, Hold)> {
+    let WriteAction::RecordCalls { entry, .. } = action else { return Vec::new() };
     let CallEntry::Cleared(_, clearance) = &**entry else { return Vec::new() };
     let is_full = |counter: &CounterId| {
         clearance.obstacles.iter().any(|obstacle| matches!(obstacle, Obstacle::FullCounter(full, _) if full == counter))
@@ -45,7 +45,7 @@ impl Api {
     /// Adds the [`Clearance`] to an entry that may begin a call. `state` is that of the run's shard.
     pub(crate) async fn cleared(
         &self,
-        call: &Call,
+        call: &ApiCall,
         token: &Token,
         entry: CallEntry,
         state: GroupState,
@@ -61,37 +61,38 @@ impl Api {
         if is_action || is_call {
             self.note_effect();
         }
-        let announcer = self.announcer.as_ref().filter(|announcer| announcer.stores.exist());
-        if !(is_action || (is_call && announcer.is_some())) {
+        let intent_writer = self.intent_writer.as_ref().filter(|intent_writer| intent_writer.stores.exist());
+        if !(is_action || (is_call && intent_writer.is_some())) {
             return Ok(entry);
         }
-        let announcer = if self.standing()?.copy.is_none() { announcer } else { None };
-        let mut clearance = Clearance { announces: announcer.is_some(), ..Clearance::default() };
+        let intent_writer = if self.standing()?.copy.is_none() { intent_writer } else { None };
+        let mut clearance = Clearance { records_intents: intent_writer.is_some(), ..Clearance::default() };
         let wrap = |clearance: &Clearance| CallEntry::Cleared(Box::new(entry.clone()), Box::new(clearance.clone()));
         let org = &call.caller.org;
         let Some((process, rules)) = rules_of_run(&state, org, token.run).map_err(|e| storage_error(&e))? else {
             return Ok(wrap(&clearance));
         };
-        let may_announce = announcer.is_some() && rules.steps.values().flatten().any(|(_, rule)| rule.effect.announce);
+        let may_record_intents =
+            intent_writer.is_some() && rules.steps.values().flatten().any(|(_, rule)| rule.effect.announce);
         if is_action && rules.limits().next().is_some() {
             // An outdated replica has the mark, too, since the restore has written it.
             let catalog = self.groups.local_state(GroupId::Catalog)?;
             clearance.restored_at =
                 catalog::limits::restored_at(&catalog, org, &process).map_err(|e| storage_error(&e))?;
-        } else if !may_announce {
+        } else if !may_record_intents {
             return Ok(wrap(&clearance));
         }
         let trial =
-            self.new_write(call, Action::RecordCalls { token: token.clone(), entry: Box::new(wrap(&clearance)) })?;
+            self.new_write(call, WriteAction::RecordCalls { token: token.clone(), entry: Box::new(wrap(&clearance)) })?;
         clearance.needs = needs(&state, &self.definitions, &trial, state.at).map_err(|e| storage_error(&e))?;
         drop(state);
 
-        let Needs { reservations, announcements } = &clearance.needs;
+        let Needs { reservations, intent_records } = &clearance.needs;
         let deadline = Instant::now() + RESERVATION_TIME;
         let reserved: Vec<_> = reservations.iter().map(|wanted| self.reserve(wanted, deadline)).collect();
         let stored = async {
-            let Some(announcer) = announcer else { return Ok(Vec::new()) };
-            announcer.announce(announcements, self.clock.now()).await
+            let Some(intent_writer) = intent_writer else { return Ok(Vec::new()) };
+            intent_writer.record(intent_records, self.clock.now()).await
         };
         let (in_counters, in_stores) = join(join_all(reserved), stored).await;
         let in_stores = match in_stores {
@@ -141,7 +142,7 @@ impl Api {
                 let shard = self.locate_counter(&id.counter).await?;
                 self.change_counters(shard, CounterCommand::Resolve(vec![(id, hold, fate)])).await
             };
-            let unused = reservations.into_iter().zip(fates).filter(|(_, fate)| *fate == Fate::NotMade);
+            let unused = reservations.into_iter().zip(fates).filter(|(_, fate)| *fate == Fate::NotExecuted);
             join_all(unused.map(resolve).collect::<Vec<_>>()).await.into_iter().collect::<Result<(), _>>()
         };
         if !matches!(timeout(WAIT_MAX, release).await, Ok(Ok(()))) {

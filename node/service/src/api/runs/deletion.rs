@@ -37,7 +37,7 @@ impl Api {
             )
         } else if matches!(&*found.state, "active" | "waiting") {
             ("not_ended", format!("Run {run} has not ended. Cancel it first: quorate runs cancel {run} --reason TEXT"))
-        } else if self.run_calls(&server_reader(org), run, None).await?.calls.iter().any(|call| call.unsettled) {
+        } else if self.run_calls(&server_reader(org), run, None).await?.calls.iter().any(|call| call.unreconciled) {
             let advice = format!("Say first whether it happened. To see it: quorate runs calls {run}");
             ("unsettled_call", format!("Run {run} has a tool call of unknown outcome. {advice}"))
         } else {

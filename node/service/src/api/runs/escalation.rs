@@ -3,7 +3,7 @@
 use quorate_model::admin::StuckStep;
 use quorate_proto::ask::{self, for_reader};
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Caller, PageSize, Refusal, RunId, StuckCause, StuckList};
 use quorate_statemachine::shard::data::hex;
 
@@ -53,6 +53,6 @@ impl Api {
         note: String,
     ) -> Result<(), Refusal> {
         let request = format!("{run}:escalation {}", hex(&id.request));
-        self.write_change(caller, id, run, request, Action::EscalateByOperator { run, step, note }).await.map(drop)
+        self.write_change(caller, id, run, request, WriteAction::EscalateByOperator { run, step, note }).await.map(drop)
     }
 }

@@ -2,7 +2,7 @@
 
 use agentprocess::json::{Object, Value};
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::views::{Change, EventKind};
 use quorate_proto::{Caller, Refusal, RunId};
 use quorate_statemachine::shard::data::hex;
@@ -21,7 +21,7 @@ impl Api {
         is_held: bool,
         reason: String,
     ) -> Result<(), Refusal> {
-        let action = if is_held { Action::Hold { run, reason } } else { Action::Release { run, reason } };
+        let action = if is_held { WriteAction::Hold { run, reason } } else { WriteAction::Release { run, reason } };
         self.write_change(caller, id, run, format!("legal hold {}", hex(&id.request)), action).await.map(drop)
     }
 }

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use quorate_proto::codec::Named;
 use quorate_proto::counters::{CounterAnswer, CounterCommand, CounterQuery};
 use quorate_proto::limits::{LateUse, UseId};
-use quorate_proto::shard::{Action, Decision, ShardCommand};
+use quorate_proto::shard::{Decision, ShardCommand, WriteAction};
 use quorate_proto::tools::CallEntry;
 use quorate_proto::{Command, GroupId, Refusal};
 use quorate_statemachine::shard::limits::late;
@@ -19,14 +19,14 @@ use crate::api::envelope::retry;
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Whether a call can count afterwards that has no reservation.
-pub(crate) fn can_count_late(action: &Action) -> bool {
-    if let Action::Decide(decide) = action {
-        return matches!(decide.decision, Decision::Completed(_) | Decision::MadeByHand { .. });
+pub(crate) fn can_count_late(action: &WriteAction) -> bool {
+    if let WriteAction::Decide(decide) = action {
+        return matches!(decide.decision, Decision::Completed(_) | Decision::ExecutedByHand { .. });
     }
-    if let Action::RecordCalls { entry, .. } = action {
+    if let WriteAction::RecordCalls { entry, .. } = action {
         return matches!(**entry, CallEntry::End { .. } | CallEntry::EndWithStatus { .. });
     }
-    matches!(action, Action::SettleCall { .. })
+    matches!(action, WriteAction::ReconcileCall { .. })
 }
 
 impl Api {

@@ -2,7 +2,7 @@
 
 use agentprocess::json::Object;
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::{Action, Write};
+use quorate_proto::shard::{Write, WriteAction};
 use quorate_proto::{Caller, Refusal, Reply, RunId};
 use quorate_statemachine::rights;
 use quorate_statemachine::shard::data::hex;
@@ -14,7 +14,13 @@ use crate::api::envelope::{ToolError, retry};
 
 impl Api {
     /// Executes an action on a run. A repeated change takes effect once for each run, or for each work item that it reassigns.
-    pub async fn repair_run(&self, caller: &Caller, id: ChangeId, run: RunId, action: Action) -> Result<(), Refusal> {
+    pub async fn repair_run(
+        &self,
+        caller: &Caller,
+        id: ChangeId,
+        run: RunId,
+        action: WriteAction,
+    ) -> Result<(), Refusal> {
         self.repair_with_reply(caller, id, run, action).await.map(drop)
     }
 
@@ -23,11 +29,11 @@ impl Api {
         caller: &Caller,
         id: ChangeId,
         run: RunId,
-        action: Action,
+        action: WriteAction,
     ) -> Result<Reply, Refusal> {
         rights::change(caller)?;
         let subject =
-            if let Action::Reassign(reassign) = &action { reassign.item.to_string() } else { run.to_string() };
+            if let WriteAction::Reassign(reassign) = &action { reassign.item.to_string() } else { run.to_string() };
         self.write_change(caller, id, run, format!("{run}:repair {} {subject}", hex(&id.request)), action).await
     }
 
@@ -39,7 +45,7 @@ impl Api {
         id: ChangeId,
         run: RunId,
         request: String,
-        action: Action,
+        action: WriteAction,
     ) -> Result<Reply, Refusal> {
         if !self.shard_exists(run.0.shard).await? {
             return Err(run_not_found());

@@ -133,7 +133,7 @@ impl Api {
         let ago = |ms| Timestamp(self.clock.now().0.saturating_sub(ms));
         let groups = self.groups_without_members(&reader.org).await?;
         let mut lists = vec![
-            ("unsettled_call", StuckList::UnsettledCalls { process: None }),
+            ("unsettled_call", StuckList::UnreconciledCalls { process: None }),
             ("stop_requested", StuckList::Cause(StuckCause::StopRequested)),
         ];
         lists.extend(groups.into_iter().map(|group| ("no_members", StuckList::Group(group))));

@@ -7,7 +7,7 @@ use quorate_proto::{Caller, CallerKind, Claim, Refusal, RunId, codec};
 use super::keys::{Key, KeyUse};
 use super::signed_text;
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::envelope::invalid;
 
 pub(crate) fn create(key: &Key, org: &str, claim: &Claim) -> String {
@@ -32,7 +32,7 @@ pub(crate) fn unverified_run(text: &str) -> Option<RunId> {
 impl Api {
     /// The content of the call's token. The state machine checks whether the claim is current, and refuses the token of
     /// another caller.
-    pub(crate) async fn verify_token(&self, call: &Call) -> Result<Token, Refusal> {
+    pub(crate) async fn verify_token(&self, call: &ApiCall) -> Result<Token, Refusal> {
         let Caller { org, kind, id, .. } = &call.caller;
         // Never `stale`, which is for tokens of this organization (TOKEN-FORM, TOKEN-ENDED).
         let not_recognised =

@@ -25,7 +25,7 @@ impl<G: TestGroups> Refund<'_, G> {
 
     /// Returns the permission.
     #[track_caller]
-    pub(super) fn make(&self, claim: &Value, action: u64, outcome: &str, result: &str) -> Value {
+    pub(super) fn execute(&self, claim: &Value, action: u64, outcome: &str, result: &str) -> Value {
         let answer = self.begin_action(claim, action);
         let call = at(&answer, "data.call").unwrap_or_else(|| panic!("{answer}"));
         let ending = format!(r#""call":{call},"outcome":"{outcome}","result":{}"#, Value::from(result));
@@ -49,14 +49,14 @@ impl<G: TestGroups> Refund<'_, G> {
     }
 }
 
-/// Returns the claim of the making step.
+/// Returns the claim of the executing step.
 pub(super) fn approved<T: AsRef<str>>(refund: &Refund<'_, MemoryGroups>, calls: &[T]) -> Value {
     refund.assess(calls, "ok");
     refund.decide("fin", "approved");
     refund.claim("pay")
 }
 
-fn to_make(claim: &Value) -> Vec<u64> {
+fn to_execute(claim: &Value) -> Vec<u64> {
     let entries = at(claim, "extensions.tools.actions.make").unwrap().as_array().unwrap();
     entries.iter().map(|entry| at(entry, "action").unwrap().as_u64().unwrap()).collect()
 }
@@ -77,8 +77,8 @@ pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
     refund.submit(&claim, r#"{"amount":48}"#);
     refund.decide("fin", "approved");
     let claim = refund.claim("pay");
-    refund.make(&claim, 1, "done", r#"{"id":"R-1"}"#);
-    refund.make(&claim, 2, "failed", "No.");
+    refund.execute(&claim, 1, "done", r#"{"id":"R-1"}"#);
+    refund.execute(&claim, 2, "failed", "No.");
     settle(&refund, "olga", 2, CallAnswer::Skip).unwrap();
     refund.with(&refund.claim("pay"), "quorate_begin_action", r#""action":3,"schema":"s2""#);
     assert_eq!(refund.skip_as(&caller("olga")), "");
@@ -97,14 +97,14 @@ fn exactly_the_approved_calls_are_made_in_order_and_once() {
     assert_eq!(at(&first, "data.arguments").unwrap().to_string(), exact);
     assert_refused(&refund.begin_action(&claim, 1), "has no outcome");
     refund.end(&claim, 1, "not_made");
-    assert_eq!(text(&refund.make(&claim, 1, "done", "R-1"), "key"), text(&first, "data.key"));
+    assert_eq!(text(&refund.execute(&claim, 1, "done", "R-1"), "key"), text(&first, "data.key"));
     assert!(refund.submit(&claim, "{}").to_string().contains("Action 2 is not done"));
 
     server.advance(60);
     let claim = refund.claim("pay");
-    assert_eq!(to_make(&claim), [2]);
+    assert_eq!(to_execute(&claim), [2]);
     assert_refused(&refund.begin_action(&claim, 1), "Action 1 is done");
-    assert_ne!(text(&refund.make(&claim, 2, "done", "R-2"), "key"), text(&first, "data.key"));
+    assert_ne!(text(&refund.execute(&claim, 2, "done", "R-2"), "key"), text(&first, "data.key"));
     assert_eq!(settle(&refund, "olga", 2, CallAnswer::Again), Err(Code::Conflict));
     assert_eq!(refund.free("olga", 2), Err(Code::Conflict));
     assert_eq!(refusal(&refund.submit(&claim, "{}")), "");
@@ -118,9 +118,9 @@ fn a_person_decides_how_a_step_ends_whose_actions_are_all_skipped() {
     let server = TestServer::new();
     let refund = start(&server, ABOVE_100);
     let claim = approved(&refund, &[100, 200].map(amount));
-    refund.make(&claim, 1, "failed", "No.");
+    refund.execute(&claim, 1, "failed", "No.");
     settle(&refund, "olga", 1, CallAnswer::Skip).unwrap();
-    refund.make(&refund.claim("pay"), 2, "unknown", "No answer.");
+    refund.execute(&refund.claim("pay"), 2, "unknown", "No answer.");
     let escalation = text(&refund.item(), "id");
     settle(&refund, "olga", 2, CallAnswer::Skip).unwrap();
     assert_eq!(refund.states(), ["skipped", "skipped"]);
@@ -128,7 +128,7 @@ fn a_person_decides_how_a_step_ends_whose_actions_are_all_skipped() {
 
     refund.decide("olga", "returned");
     let claim = refund.claim("pay");
-    assert!(to_make(&claim).is_empty());
+    assert!(to_execute(&claim).is_empty());
     assert_eq!(refusal(&refund.submit(&claim, "{}")), "");
 }
 
@@ -143,8 +143,8 @@ fn after_a_failure_or_an_unknown_outcome_the_rest_wait_for_an_owner() {
             let server = TestServer::new();
             let refund = start(&server, ABOVE_100);
             let claim = approved(&refund, &[100, 200, 300].map(amount));
-            refund.make(&claim, 1, "done", "R-1");
-            let key = text(&refund.make(&claim, 2, outcome, "No."), "key");
+            refund.execute(&claim, 1, "done", "R-1");
+            let key = text(&refund.execute(&claim, 2, outcome, "No."), "key");
             assert_eq!(refund.states(), ["done", outcome, "open"]);
             assert_eq!(text(&refund.begin_action(&claim, 3), "error.code"), "stale");
 
@@ -155,8 +155,8 @@ fn after_a_failure_or_an_unknown_outcome_the_rest_wait_for_an_owner() {
             settle(&refund, "olga", 2, answer).unwrap();
             assert_eq!(refund.states(), ["done", state, "open"]);
             let claim = refund.claim("pay");
-            assert_eq!(to_make(&claim), rest);
-            let keys: Vec<_> = rest.iter().map(|it| text(&refund.make(&claim, *it, "done", "R"), "key")).collect();
+            assert_eq!(to_execute(&claim), rest);
+            let keys: Vec<_> = rest.iter().map(|it| text(&refund.execute(&claim, *it, "done", "R"), "key")).collect();
             assert_eq!(keys.contains(&key), answer == CallAnswer::NotHappened);
             assert_eq!(refusal(&refund.submit(&claim, "{}")), "");
         }
@@ -172,8 +172,8 @@ fn a_late_outcome_of_an_earlier_action_marks_a_second_effect() {
     server.advance(60);
     settle(&refund, "olga", 1, CallAnswer::NotHappened).unwrap();
     let claim = refund.claim("pay");
-    refund.make(&claim, 1, "done", "R-1");
-    refund.make(&claim, 2, "done", "R-2");
+    refund.execute(&claim, 1, "done", "R-1");
+    refund.execute(&claim, 2, "done", "R-2");
     assert_eq!(refusal(&refund.end(&frozen, 1, "done")), "");
     assert!(refund.stores("possibly_twice"), "the owners are told");
     assert_eq!(refusal(&refund.submit(&claim, "{}")), "");
@@ -194,9 +194,9 @@ fn a_reference_gives_one_plain_value_of_an_earlier_result() {
         let server = TestServer::new();
         let refund = start(&server, ABOVE_100);
         let claim = approved(&refund, &[&amount(1), SEND]);
-        refund.make(&claim, 1, "done", result);
+        refund.execute(&claim, 1, "done", result);
         match id {
-            Some(id) => assert_eq!(at(&refund.make(&claim, 2, "done", ""), "arguments.id").unwrap().to_string(), id),
+            Some(id) => assert_eq!(at(&refund.execute(&claim, 2, "done", ""), "arguments.id").unwrap().to_string(), id),
             None => assert!(refund.stopped_at(&claim, 2).contains("has no single text or number at “/id”"), "{result}"),
         }
     }
@@ -250,7 +250,7 @@ fn changed_bindings_narrow_the_actions_and_never_widen_them() {
         let refund = start(&server, ABOVE_100);
         refund.assess(&[20, 30].map(amount), "pay");
         let claim = refund.claim("pay");
-        refund.make(&claim, 1, "done", "R-1");
+        refund.execute(&claim, 1, "done", "R-1");
         refund.bind(bindings);
         assert_refused(&refund.pay(&claim, &amount(4800)), "makes only the actions");
         assert!(refund.submit(&claim, "{}").to_string().contains("Action 2 is not done"));
@@ -270,7 +270,7 @@ fn a_lower_threshold_blocks_a_ready_step() {
     refund.bind(&rule(ABOVE_100));
     let shard = GroupId::Shard(refund.run.parse::<RunId>().unwrap().0.shard);
     wait(server.groups.propose(shard, Command::Shard(ShardCommand::Tick { run: None }))).unwrap().unwrap();
-    refund.make(&refund.claim("pay"), 1, "done", "R-1");
+    refund.execute(&refund.claim("pay"), 1, "done", "R-1");
 }
 
 #[test]
@@ -279,8 +279,8 @@ fn a_rework_makes_nothing_twice_and_counts_what_was_made() {
     let refund = start(&server, ABOVE_100);
     refund.assess(&[60, 30].map(amount), "pay");
     let claim = refund.claim("pay");
-    refund.make(&claim, 1, "done", "R-1");
-    refund.make(&claim, 2, "done", "R-2");
+    refund.execute(&claim, 1, "done", "R-1");
+    refund.execute(&claim, 2, "done", "R-2");
     refund.submit(&claim, "{}");
     refund.decide("fin", "rejected");
 
@@ -290,9 +290,9 @@ fn a_rework_makes_nothing_twice_and_counts_what_was_made() {
     refund.propose(&claim, &amount(11));
     assert!(refund.route(&claim, "pay").contains("The sum of /amount in shop/refund is 101"));
     assert_eq!(refund.route(&claim, "ok"), "");
-    assert_eq!(refund.shown().made.iter().map(|action| action.action).collect::<Vec<_>>(), [1]);
+    assert_eq!(refund.shown().executed.iter().map(|action| action.action).collect::<Vec<_>>(), [1]);
     refund.decide("fin", "approved");
-    assert_eq!(to_make(&refund.claim("pay")), [3]);
+    assert_eq!(to_execute(&refund.claim("pay")), [3]);
 }
 
 #[test]
@@ -300,7 +300,7 @@ fn an_unknown_call_stops_the_actions_of_a_later_round() {
     let server = TestServer::new();
     let refund = start(&server, ABOVE_100);
     let claim = approved(&refund, &[amount(200)]);
-    refund.make(&claim, 1, "unknown", "");
+    refund.execute(&claim, 1, "unknown", "");
     refund.complete_by_hand();
     assert!(refund.journal().contains("call_omitted"));
     refund.decide("fin", "rejected");
@@ -310,18 +310,18 @@ fn an_unknown_call_stops_the_actions_of_a_later_round() {
     // The call has not happened, but she may have paid herself.
     assert!(refund.stopped_at(&refund.claim("pay"), 2).contains("has completed this step without action 1"));
     assert_eq!(refund.allow_as(&caller("olga")), "");
-    refund.make(&refund.claim("pay"), 2, "done", "R-2");
+    refund.execute(&refund.claim("pay"), 2, "done", "R-2");
 }
 
 #[test]
 fn the_answer_about_a_failed_call_of_an_earlier_round_moves_the_step_on() {
     let server = TestServer::new();
     let refund = start(&server, ABOVE_100);
-    refund.make(&approved(&refund, &[amount(200)]), 1, "failed", "");
+    refund.execute(&approved(&refund, &[amount(200)]), 1, "failed", "");
     refund.complete_by_hand();
     refund.decide("fin", "rejected");
     let claim = approved(&refund, &[amount(201), amount(200)]);
-    refund.make(&claim, 2, "done", "R-2");
+    refund.execute(&claim, 2, "done", "R-2");
     assert!(refund.stopped_at(&claim, 1).starts_with("A call has failed"));
     settle(&refund, "olga", 1, CallAnswer::NotHappened).unwrap();
     assert!(refund.stopped_at(&refund.claim("pay"), 1).contains("has completed this step without action 1"));
@@ -332,7 +332,7 @@ fn a_test_run_shows_actions_and_makes_none() {
     let server = TestServer::new();
     let refund = start_in_mode(&server, ABOVE_100, "test");
     let claim = approved(&refund, &[amount(200)]);
-    assert!(to_make(&claim).is_empty());
+    assert!(to_execute(&claim).is_empty());
     assert_refused(&refund.begin_action(&claim, 1), "A test run makes no action");
     assert_eq!(refusal(&refund.submit(&claim, "{}")), "");
     assert_eq!(refund.states(), ["not_made"]);
@@ -349,7 +349,7 @@ fn a_receipt_has_the_arguments_and_names_only_a_person_who_saw_them() {
         }
         let claim = refund.claim("pay");
         let [first, second] = [1, 2].map(|action| {
-            let receipt = text(&refund.make(&claim, action, "done", "R"), "receipt");
+            let receipt = text(&refund.execute(&claim, action, "done", "R"), "receipt");
             json::parse(&URL_SAFE_NO_PAD.decode(receipt.split('.').nth(1).unwrap()).unwrap(), 9).unwrap()
         });
         assert_eq!(at(&first, "values").unwrap().to_string(), amount(48));
@@ -364,8 +364,8 @@ fn a_cancelled_run_makes_no_more_and_its_actions_are_erased_with_it() {
     let server = TestServer::new();
     let refund = start(&server, ABOVE_100);
     let claim = approved(&refund, &[100, 200, 300].map(amount));
-    refund.make(&claim, 1, "done", "R-1");
-    refund.make(&claim, 2, "done", "R-2");
+    refund.execute(&claim, 1, "done", "R-1");
+    refund.execute(&claim, 2, "done", "R-2");
     refund.write(&caller("olga"), "cancel", &format!(r#""runId":"{}","reason":"Fraud.""#, refund.run));
     assert_refused(&refund.begin_action(&claim, 3), "ended");
     assert_eq!(refund.states(), ["done", "done", "not_made"]);
@@ -392,6 +392,6 @@ fn a_stored_payment_without_a_rule_of_success_goes_to_a_person() {
     }
     refund.store(bindings);
     let claim = approved(&refund, &[amount(48)]);
-    refund.make(&claim, 1, "done", r#"{"status":"declined"}"#);
+    refund.execute(&claim, 1, "done", r#"{"status":"declined"}"#);
     assert_eq!(refund.states(), ["unknown"]);
 }

@@ -260,14 +260,14 @@ fn an_unknown_outcome_counts_and_a_call_that_was_not_made_does_not() {
     let server = TestServer::new();
     let mut payouts = Payouts::new(&server, DAILY);
     let unknown = payouts.via("pay", r#""amount":100"#);
-    let not_made = payouts.via("pay", r#""amount":100"#);
-    assert_eq!([unknown.attempt("unknown"), not_made.attempt("not_made")], [BEGINS; 2]);
+    let not_executed = payouts.via("pay", r#""amount":100"#);
+    assert_eq!([unknown.attempt("unknown"), not_executed.attempt("not_made")], [BEGINS; 2]);
     assert_eq!(settle_all(&server), 2, "the claim can still make its call");
     assert_has(&payouts.pay(r#""amount":1"#), "200 are used");
     server.advance(60);
     assert_eq!(settle_all(&server), 1);
     assert_eq!(payouts.pay(r#""amount":100"#), BEGINS);
-    assert_has(&not_made.attempt("done"), "200 are used");
+    assert_has(&not_executed.attempt("done"), "200 are used");
 
     settle(&unknown, "olga", 1, CallAnswer::Skip).unwrap();
     assert_eq!(settle_all(&server), 0);
@@ -283,7 +283,7 @@ fn the_requester_cannot_allow_an_action_above_a_limit() {
     assert_has(&run.attempt("done"), "allows 0 actions");
     let item: quorate_proto::WorkItemId = text(&run.item(), "id").parse().unwrap();
     let id = quorate_proto::catalog::ChangeId { request: [1; 16], body: [1; 16] };
-    let among_many = quorate_proto::shard::Action::ReturnByOperator { item, note: "The bank is back.".to_owned() };
+    let among_many = quorate_proto::shard::WriteAction::ReturnByOperator { item, note: "The bank is back.".to_owned() };
     let refusal = wait(server.api.repair_run(&caller("olga"), id, item.run, among_many)).unwrap_err();
     assert_eq!(refusal.issues, ["needs_decision"]);
     let mut requester = caller("mira");

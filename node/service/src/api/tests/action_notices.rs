@@ -71,7 +71,7 @@ fn the_owners_read_that_an_action_has_failed() {
     for (outcome, ask) in [("failed", "A tool call has failed:"), ("unknown", "Did this tool call happen?")] {
         let server = TestServer::new();
         let refund = start(&server, SHOW);
-        refund.make(&approved(&refund, &[amount(1), amount(2)]), 1, outcome, "No.");
+        refund.execute(&approved(&refund, &[amount(1), amount(2)]), 1, outcome, "No.");
         let letter = letter_to(&server, &refund.run, "olga@example.com").unwrap();
         let about_calls: Vec<_> = letter.items.iter().filter(|item| item.url.ends_with("/calls")).collect();
         assert!(about_calls.len() == 1 && about_calls[0].ask.starts_with(ask), "{}", letter.text);

@@ -74,8 +74,8 @@ fn each_call_must_equal_its_approved_proposal_in_order_and_once() {
     let refund =
         start(&server, &format!("{ABOVE_100}, require: {{ /amount: {{ at_most: {{ path: inputs.total }} }} }}"));
     let claim = approved(&refund, &[&amount(200), SEND]);
-    refund.make(&claim, 1, "done", r#"{"id":"R-1"}"#);
-    refund.make(&claim, 2, "done", "");
+    refund.execute(&claim, 1, "done", r#"{"id":"R-1"}"#);
+    refund.execute(&claim, 2, "done", "");
     let record = Record::of(&refund);
 
     for (old, new) in [
@@ -108,7 +108,7 @@ fn without_an_approval_the_sum_must_pass_the_recorded_threshold() {
     let refund = start(&server, ABOVE_100);
     refund.assess(&[amount(60), amount(40)], "pay");
     let claim = refund.claim("pay");
-    refund.make(&claim, 1, "done", "");
+    refund.execute(&claim, 1, "done", "");
     let record = Record::of(&refund);
     for other in ["41", "-1", r#""40""#] {
         let altered = record.replaced("action_proposed", r#""amount":40"#, &format!(r#""amount":{other}"#));
@@ -121,14 +121,14 @@ fn without_an_approval_the_sum_must_pass_the_recorded_threshold() {
 fn only_an_answer_of_a_person_allows_a_repeat_or_a_gap() {
     let server = TestServer::new();
     let refund = start(&server, "calls: 3");
-    refund.make(&approved(&refund, &[&amount(5), SEND, &amount(7)]), 1, "unknown", "");
+    refund.execute(&approved(&refund, &[&amount(5), SEND, &amount(7)]), 1, "unknown", "");
     settle(&refund, "olga", 1, CallAnswer::NotHappened).unwrap();
     let claim = refund.claim("pay");
-    refund.make(&claim, 1, "done", "Created.\nid: R-1");
-    refund.make(&claim, 2, "failed", "No.");
+    refund.execute(&claim, 1, "done", "Created.\nid: R-1");
+    refund.execute(&claim, 2, "failed", "No.");
     settle(&refund, "olga", 3, CallAnswer::Skip).unwrap();
     let claim = refund.claim("pay");
-    refund.make(&claim, 3, "done", "");
+    refund.execute(&claim, 3, "done", "");
     assert_eq!(refusal(&refund.submit(&claim, "{}")), "");
     // A rework proposes a call that is done, and a new one.
     refund.decide("fin", "rejected");
@@ -136,7 +136,7 @@ fn only_an_answer_of_a_person_allows_a_repeat_or_a_gap() {
     refund.decide("fin", "approved");
     assert!(refund.stopped_at(&refund.claim("pay"), 4).contains("could repeat an earlier call"));
     assert_eq!(refund.allow_as(&caller("olga")), "");
-    refund.make(&refund.claim("pay"), 4, "done", "");
+    refund.execute(&refund.claim("pay"), 4, "done", "");
     let record = Record::of(&refund);
     record.without("call_settled", "not_happened").assert_fault("executed or skipped before");
     record.without("call_settled", "skip").assert_fault("before action 2 is done");

@@ -2,7 +2,7 @@
 
 use quorate_proto::Caller;
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::{Action, Decide, Decision};
+use quorate_proto::shard::{Decide, Decision, WriteAction};
 use quorate_proto::tools::CallAnswer;
 use quorate_statemachine::replay::questions::notes::SKIP_CHOICE;
 use quorate_testing::bindings::TRUSTED_REQUESTER;
@@ -31,7 +31,7 @@ impl<G: TestGroups> Refund<'_, G> {
         let [work_item, snapshot] = ["id", "snapshot"].map(|field| text(&self.item(), field));
         let decide = Decide { run, work_item, snapshot, decision: Decision::Skipped { note: "Paid.".to_owned() } };
         let id = ChangeId { request: [self.next_request(); 16], body: [79; 16] };
-        let refusal = wait(self.server.api.repair_run(who, id, run, Action::Decide(Box::new(decide)))).err();
+        let refusal = wait(self.server.api.repair_run(who, id, run, WriteAction::Decide(Box::new(decide)))).err();
         refusal.map_or_default(|refusal| refusal.message)
     }
 }
@@ -42,7 +42,7 @@ fn the_actions_behind_a_duplicate_are_made_without_it() {
     let refund = start(&server, &format!("{ABOVE_100}, {ONCE}"));
     let calls = [(1, "A"), (2, "A"), (3, "B")].map(|(amount, id)| format!(r#"{{"amount":{amount},"invoice":"{id}"}}"#));
     let claim = approved(&refund, &calls);
-    refund.make(&claim, 1, "done", "");
+    refund.execute(&claim, 1, "done", "");
     assert_has(&refund.stopped_at(&claim, 2), SKIP_CHOICE);
     for outsider in [&caller("fin"), &refund.agent] {
         assert_has(&refund.skip_as(outsider), "Only the people this work item is assigned to");
@@ -51,7 +51,7 @@ fn the_actions_behind_a_duplicate_are_made_without_it() {
 
     let claim = refund.claim("pay");
     assert_refused(&refund.begin_action(&claim, 2), "Action 2 is done");
-    refund.make(&claim, 3, "done", "");
+    refund.execute(&claim, 3, "done", "");
     assert_eq!(refusal(&refund.submit(&claim, "{}")), "");
     assert_eq!(refund.states(), ["done", "skipped", "done"]);
     let record = Record::of(&refund);
@@ -67,24 +67,24 @@ fn an_action_that_needs_a_skipped_one_can_be_skipped_too() {
     assert_eq!(refund.skip_as(&caller("olga")), "");
     assert_has(&refund.stopped_at(&refund.claim("pay"), 2), "needs the result of action 1");
     assert_eq!(refund.skip_as(&caller("olga")), "");
-    refund.make(&refund.claim("pay"), 3, "done", "");
+    refund.execute(&refund.claim("pay"), 3, "done", "");
 }
 
 #[test]
 fn a_skipped_call_that_has_happened_counts_for_the_sum_of_a_later_list() {
     let server = TestServer::new();
     let refund = start(&server, "require: { /amount: { at_most: 100 } }");
-    refund.make(&approved(&refund, &[60, 30].map(amount)), 1, "failed", "No.");
+    refund.execute(&approved(&refund, &[60, 30].map(amount)), 1, "failed", "No.");
     settle(&refund, "olga", 1, CallAnswer::Skip).unwrap();
     let claim = refund.claim("pay");
-    refund.make(&claim, 2, "done", "");
+    refund.execute(&claim, 2, "done", "");
     assert_eq!(refusal(&refund.submit(&claim, "{}")), "");
     refund.decide("fin", "rejected");
     let claim = approved(&refund, &[10, 20].map(amount));
     refund.stopped_at(&claim, 3);
     assert_eq!(refund.allow_as(&caller("olga")), "");
     let claim = refund.claim("pay");
-    refund.make(&claim, 3, "done", "");
+    refund.execute(&claim, 3, "done", "");
 
     settle(&refund, "olga", 1, CallAnswer::Happened).unwrap();
     assert_has(&refund.stopped_at(&claim, 4), "120");
@@ -122,7 +122,7 @@ fn only_the_present_offer_of_the_server_counts() {
     refund.with(&refund.claim("pay"), "escalate", &format!(r#""note":"{SKIP_CHOICE}""#));
     assert_has(&refund.skip_as(&caller("olga")), NO_ACTION);
     refund.decide("olga", "returned");
-    refund.make(&refund.claim("pay"), 1, "unknown", "");
+    refund.execute(&refund.claim("pay"), 1, "unknown", "");
     assert_has(&refund.skip_as(&caller("olga")), NO_ACTION);
 }
 

@@ -3,7 +3,7 @@
 use quorate_proto::{Caller, CallerKind, Code};
 
 use crate::api::calls::arguments::Arguments;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::{Settings, Tool, tools};
 
 fn find(name: &str) -> &'static Tool {
@@ -94,7 +94,7 @@ fn calls_are_the_same_when_their_values_are() {
     let a1 = caller(CallerKind::Agent, "a1");
     let fingerprint = |tool: &str, caller: &Caller, text: &str| {
         let (tool, public_url) = (find(tool).id, String::new());
-        Call { caller: caller.clone(), tool, arguments: call(text), public_url, shard: None }.fingerprint()
+        ApiCall { caller: caller.clone(), tool, arguments: call(text), public_url, shard: None }.fingerprint()
     };
     let print = |text: &str| fingerprint("start_run", &a1, text);
     let base = r#"{"process":"p","inputs":{"n":1.10,"l":[1,2]},"requestId":"r"}"#;

@@ -122,11 +122,11 @@ fn the_list_follows_what_becomes_of_a_call() {
     assert_eq!(outcomes(&server), ["unknown", "refused"], "its lease has ended");
     settle(&refund, "olga", 1, CallAnswer::NotHappened).unwrap();
     assert_eq!(outcomes(&server), ["not_made", "refused"]);
-    assert_eq!(all(&server)[0].settled_by.as_deref(), Some("olga"));
+    assert_eq!(all(&server)[0].reconciled_by.as_deref(), Some("olga"));
     refund.end(&claim, 1, "done");
 
     let [done, refused] = &all(&server)[..] else { panic!("not two calls") };
-    assert_eq!((&*done.outcome, done.result.as_deref(), &done.settled_by), ("done", Some("P-1 s3cret"), &None));
+    assert_eq!((&*done.outcome, done.result.as_deref(), &done.reconciled_by), ("done", Some("P-1 s3cret"), &None));
     assert_eq!([&done.agent, &done.requester, &done.approved_by.concat()], ["a1", "mira", "fin"]);
     assert_eq!((done.arguments.get(), done.same_person), (RIGHT, false));
     assert!(refused.reason.as_ref().unwrap().contains("amount must be 48") && refused.key.is_none());
@@ -202,7 +202,7 @@ fn an_action_names_only_those_who_saw_it_and_a_read_is_not_listed() {
         }
         let claim = refund.claim("pay");
         for action in [1, 2] {
-            refund.make(&claim, action, "done", "ok");
+            refund.execute(&claim, action, "done", "ok");
         }
         let found: Vec<_> = all(&server).iter().map(|call| (call.action, call.approved_by.concat())).collect();
         assert_eq!(found, [2, 1].map(|action| (Some(action), approvers.to_owned())));

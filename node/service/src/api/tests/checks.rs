@@ -7,7 +7,7 @@ use std::time::Duration;
 use agentprocess::json::{Number, Value};
 use futures_util::future::{BoxFuture, join_all};
 use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
-use quorate_proto::{Answer, Caller};
+use quorate_proto::{Caller, EvaluatorAnswer};
 
 use super::server::{TestServer, at, caller, text, value};
 use crate::api::Evaluate;
@@ -24,7 +24,7 @@ impl Evaluate for Slow {
         self.0.fetch_add(1, Ordering::Relaxed);
         Box::pin(async {
             tokio::time::sleep(Duration::from_millis(50)).await;
-            Some(Evaluated { model: "m".to_owned(), answers: vec![Answer::YesNo(Number::from(1))], tokens: 0 })
+            Some(Evaluated { model: "m".to_owned(), answers: vec![EvaluatorAnswer::YesNo(Number::from(1))], tokens: 0 })
         })
     }
 }

@@ -9,7 +9,7 @@ use futures_util::future::{BoxFuture, ready};
 use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
 use quorate_model::admin::{FigureRunsQuery, FiguresQuery, ProcessFigures};
 use quorate_proto::shard::ShardCommand;
-use quorate_proto::{Answer, Caller, Code, Command, GroupId, Outcome, RunId};
+use quorate_proto::{Caller, Code, Command, EvaluatorAnswer, GroupId, Outcome, RunId};
 use quorate_raft::groups::{GroupState, Groups, Leader, Shards, Unavailable, async_trait};
 use quorate_raft::memory::MemoryGroups;
 use quorate_statemachine::shard::Definitions;
@@ -38,7 +38,7 @@ pub(super) struct Echo;
 impl Evaluate for Echo {
     fn evaluate<'a>(&'a self, _: &'a Caller, request: &'a EvaluatorRequest) -> BoxFuture<'a, Option<Evaluated>> {
         let work = request.json.get("submission").unwrap();
-        let answers = vec![Answer::YesNo(Number::parse(&text(work, "summary")).unwrap())];
+        let answers = vec![EvaluatorAnswer::YesNo(Number::parse(&text(work, "summary")).unwrap())];
         Box::pin(ready(Some(Evaluated { model: "m".to_owned(), answers, tokens: 0 })))
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use agentprocess::json::Value;
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
-use quorate_proto::shard::{Action, ShardCommand, Write};
+use quorate_proto::shard::{ShardCommand, Write, WriteAction};
 use quorate_proto::{Attempt, Command, GroupId, RequestIdStatus, RunId};
 use quorate_raft::groups::Groups as _;
 use quorate_statemachine::shard::claimable;
@@ -146,7 +146,7 @@ fn a_late_copy_of_a_lost_claim_has_no_effect() {
     let (server, runs) = with_runs(1);
     let run: RunId = runs[0].parse().unwrap();
     // Proposed while the step was ready, and delayed.
-    let action = Action::ClaimIfReady { run, step: "a".to_owned(), key: 1, seen: 1, lease_limit: 3 };
+    let action = WriteAction::ClaimIfReady { run, step: "a".to_owned(), key: 1, seen: 1, lease_limit: 3 };
     let (request, context) = ("lost".to_owned(), Settings::new("").write_context());
     let write = Write { caller: caller("a2"), request, fingerprint: [1; 32], context, evaluation: None, action };
     let id_status = RequestIdStatus::AtHome(Attempt { home: run.0.shard, number: 1000 });

@@ -22,7 +22,7 @@ use quorate_testing::samples::{Sample, check_messages};
 
 use super::server::caller;
 use crate::api::calls::arguments::Arguments;
-use crate::api::calls::call::{Call, CallResponse, PeerRequest, PeerResponse};
+use crate::api::calls::call::{ApiCall, CallResponse, PeerRequest, PeerResponse};
 use crate::api::envelope::Envelope;
 use crate::api::lists::query::{GroupsQuery, QueryResponse};
 use crate::api::updates::changes::ChangesQuery;
@@ -129,7 +129,10 @@ fn queries() -> Vec<(&'static str, Query)> {
         ("StuckAssigned", Query::Stuck { org: org(), list: StuckList::Assigned(work), after, limit: 9 }),
         ("StuckUndecided", Query::Stuck { org: org(), list: StuckList::Undecided { since: AT }, after, limit: 9 }),
         ("StuckGivenBack", Query::Stuck { org: org(), list: StuckList::Cause(StuckCause::GivenBack), after, limit: 9 }),
-        ("StuckCalls", Query::Stuck { org: org(), list: StuckList::UnsettledCalls { process: None }, after, limit: 9 }),
+        (
+            "StuckCalls",
+            Query::Stuck { org: org(), list: StuckList::UnreconciledCalls { process: None }, after, limit: 9 },
+        ),
         ("ToolCalls", Query::ToolCalls { org: org(), run: RUN, only: Some(("pay".to_owned(), 1)) }),
         ("Calls", Query::Calls { org: org(), filter: call_filter(), after: Some(CALL), limit: 9 }),
         ("Counters", Query::Counters { query: Box::new(quorate_proto::counters::CounterQuery::Fates(Vec::new())) }),
@@ -243,7 +246,7 @@ fn api_messages_of_each_feature_level_keep_their_form() {
     let arguments = Arguments::parse(describe, &Settings::new(""), b"{}").unwrap();
     for tool in tools().iter().chain(extension_tools()) {
         let (arguments, public_url) = (arguments.clone(), "https://q.example".to_owned());
-        let call = Call { caller: caller("olga"), tool: tool.id, arguments, public_url, shard: Some(1) };
+        let call = ApiCall { caller: caller("olga"), tool: tool.id, arguments, public_url, shard: Some(1) };
         messages.push(sample("call", tool.name, codec::encode(&PeerRequest::Call(Box::new(call)))));
     }
     // The released samples have these parts behind variants that are unused now.

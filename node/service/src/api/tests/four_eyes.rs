@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use agentprocess::time::Span;
 use quorate_proto::bindings::{Bindings, Exclusion, Principal};
 use quorate_proto::catalog::{CatalogCommand, ChangeId, SetBindings};
-use quorate_proto::shard::{Action, ShardCommand};
+use quorate_proto::shard::{ShardCommand, WriteAction};
 use quorate_proto::{Absence, Assigned, Caller, Command, Grant, GroupId, WorkItemId};
 use quorate_raft::groups::Groups;
 use quorate_statemachine::shard::read;
@@ -57,7 +57,7 @@ fn approve<G: TestGroups>(server: &TestServer<G>, who: &str, run: &str) {
     server.ok(who, "decide", &format!(r#"{{{about},"decision":"approved","requestId":"{id}"}}"#));
 }
 
-fn as_fin<G: TestGroups>(server: &TestServer<G>, run: &str, number: u8, action: fn(WorkItemId) -> Action) {
+fn as_fin<G: TestGroups>(server: &TestServer<G>, run: &str, number: u8, action: fn(WorkItemId) -> WriteAction) {
     let item: WorkItemId = item(server, run, "id").parse().unwrap();
     let id = ChangeId { request: [100 + number; 16], body: [number; 16] };
     wait(server.api.repair_run(&caller("fin"), id, item.run, action(item))).unwrap();
@@ -99,9 +99,9 @@ fn receivers(server: &TestServer, kind: &str) -> Vec<String> {
 pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
     let run = start(server, "fin", "mira");
     approve(server, "mira", &run);
-    as_fin(server, &run, 1, |item| Action::TakeItem { item });
-    as_fin(server, &run, 2, |item| Action::ReleaseItem { item });
-    as_fin(server, &run, 3, |item| Action::TakeItem { item });
+    as_fin(server, &run, 1, |item| WriteAction::TakeItem { item });
+    as_fin(server, &run, 2, |item| WriteAction::ReleaseItem { item });
+    as_fin(server, &run, 3, |item| WriteAction::TakeItem { item });
     bind(server, true);
     approve(server, "mira", &start(server, "a1", "mira"));
     start(server, "sam", "kim");
@@ -144,7 +144,7 @@ fn a_taken_approval_returns_to_its_group_once_the_member_is_excluded() {
     wait(server.api.name_person(&caller("fin"), None)).unwrap();
     let run = start(&server, "mira", "fin");
     approve(&server, "fin", &run);
-    as_fin(&server, &run, 1, |item| Action::TakeItem { item });
+    as_fin(&server, &run, 1, |item| WriteAction::TakeItem { item });
     bind(&server, true);
     assert_eq!((run_jobs(&server), item(&server, &run, "assignedTo.group").as_str()), (0, "g_finance"));
 }
@@ -215,7 +215,7 @@ fn work_follows_a_person_to_her_new_address() {
     let server = TestServer::new();
     let (assigned, taken) = (start(&server, "mira", "kim"), start(&server, "sam", "lee"));
     approve(&server, "lee", &taken);
-    as_fin(&server, &taken, 1, |item| Action::TakeItem { item });
+    as_fin(&server, &taken, 1, |item| WriteAction::TakeItem { item });
     bind(&server, true);
     for (who, run) in [("kim", assigned), ("fin", taken)] {
         wait(server.api.name_person(&caller(who), None)).unwrap();

@@ -3,8 +3,8 @@
 use agentprocess::json::Value;
 use quorate_proto::Code;
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::Action;
-use quorate_proto::tools::{CallAnswer, Settlement};
+use quorate_proto::shard::WriteAction;
+use quorate_proto::tools::{CallAnswer, Reconciliation};
 
 use super::server::{TestGroups, TestServer, at, caller, text, wait};
 use super::tool_calls::{RIGHT, Refund, assert_refused, refusal, tools};
@@ -38,8 +38,8 @@ pub(super) fn settle<G: TestGroups>(
 ) -> Result<(), Code> {
     let run = refund.run.parse().unwrap();
     let id = ChangeId { request: [refund.next_request(); 16], body: [78; 16] };
-    let settlement = Box::new(Settlement { answer, note: "REF-7".to_owned() });
-    let action = Action::SettleCall { run, step: "pay".to_owned(), number, settlement };
+    let reconciliation = Box::new(Reconciliation { answer, note: "REF-7".to_owned() });
+    let action = WriteAction::ReconcileCall { run, step: "pay".to_owned(), number, reconciliation };
     wait(refund.server.api.repair_run(&caller(who), id, run, action)).map(drop).map_err(|refusal| refusal.code)
 }
 

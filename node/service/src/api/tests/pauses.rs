@@ -151,7 +151,7 @@ fn approved_actions_wait_for_the_resume_however_long_it_takes() {
         assert_eq!(server.offered(&refund.agent), ["pay"]);
         let claim = refund.claim("pay");
         assert_eq!((at(&claim, "extensions.givenBack"), at(&claim, "extensions.leasesEnded")), (None, None));
-        refund.make(&claim, 2, "done", "R-2");
+        refund.execute(&claim, 2, "done", "R-2");
         assert_eq!((refusal(&refund.submit(&claim, "{}")), server.parked_steps()), (String::new(), 0));
     }
 }
@@ -174,7 +174,7 @@ fn reads_proposals_and_other_scopes_go_on() {
         server.pause(&other);
     }
     server.resume(&PauseScope::Organization);
-    refund.make(&refund.claim("pay"), 1, "done", "R-1");
+    refund.execute(&refund.claim("pay"), 1, "done", "R-1");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use agentprocess::json::Value;
 use quorate_model::admin::{RestoredQuery, RestoredRun};
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Command, GroupId, Refusal, StateRow, codec};
 use quorate_raft::groups::Groups as _;
 use quorate_raft::memory::MemoryGroups;
@@ -55,7 +55,7 @@ pub(super) fn table(server: &TestServer, who: &str) -> Vec<RestoredRun> {
 
 pub(super) fn confirm<G: TestGroups>(refund: &Refund<'_, G>, who: &str) -> Result<(), Refusal> {
     let (run, id) = (refund.run.parse().unwrap(), ChangeId { request: [refund.next_request(); 16], body: [81; 16] });
-    wait(refund.server.api.repair_run(&caller(who), id, run, Action::Confirm { run, note: "Checked.".to_owned() }))
+    wait(refund.server.api.repair_run(&caller(who), id, run, WriteAction::Confirm { run, note: "Checked.".to_owned() }))
 }
 
 fn start<'a>(server: &'a TestServer, bindings: &str, order: &str, request: &str) -> Refund<'a, MemoryGroups> {

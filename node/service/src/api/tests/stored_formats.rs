@@ -14,7 +14,7 @@ use quorate_proto::condition::{Comparison, Condition, Relation};
 use quorate_proto::controls::Need;
 use quorate_proto::homes::{HomeMove, HomesCommand};
 use quorate_proto::shard::Notification;
-use quorate_proto::shard::{Action, ShardCommand, Write};
+use quorate_proto::shard::{ShardCommand, Write, WriteAction};
 use quorate_proto::{
     Absence, Assigned, Attempt, ClientInfo, Command, FeatureLevels, FileId, GroupId, Reassign, RequestIdStatus, RunId,
     ShardedId, WorkItemId,
@@ -129,7 +129,7 @@ fn node_commands() -> Vec<NodeCommand> {
 fn write_deletion_samples(server: &RaftServer) {
     let (id, now) = (ShardedId { shard: 0, random: [8; 10] }, server.clock.now());
     let (file, [file_name, content_type, request]) = (FileId(id), ["a", "text/plain", "outside"].map(str::to_owned));
-    let action = Action::Upload { file, file_name, content_type, sha256: [8; 32], bytes: 1, chunks: 0 };
+    let action = WriteAction::Upload { file, file_name, content_type, sha256: [8; 32], bytes: 1, chunks: 0 };
     let context = Settings::new("").write_context();
     let write = Write { caller: caller("a1"), request, fingerprint: [8; 32], context, evaluation: None, action };
     let id_status = RequestIdStatus::AtHome(Attempt { home: 0, number: 1000 });
@@ -231,12 +231,15 @@ fn write_give_back_samples(server: &RaftServer, run: &str) {
     let (token, file) = (claim(0), super::retention::upload(server, 77));
     let report = r#""model":"m","tools":[{"name":"t","calls":2}],"turns":3,"inputTokens":4,"outputTokens":5"#;
     call("quorate_report", format!(r#"{{"token":"{token}",{report},"files":["{file}"],"requestId":"report"}}"#));
-    repair(20, Action::EndClaim { run: id, step: "order".to_owned(), holder: Some("a1".to_owned()), reason: why() });
+    repair(
+        20,
+        WriteAction::EndClaim { run: id, step: "order".to_owned(), holder: Some("a1".to_owned()), reason: why() },
+    );
     let late =
         format!(r#""output":{{}},"evidence":[{{"kind":"file","ref":"{file}"}}],"summary":"s","requestId":"late""#);
     assert_eq!(server.refused("a1", "submit", &format!(r#"{{"token":"{token}",{late}}}"#)).0, "stale");
     call("escalate", format!(r#"{{"token":"{}","note":"Down.","requestId":"down"}}"#, claim(1)));
-    repair(21, Action::ReturnByOperator { item: WorkItemId { run: id, number: 1 }, note: why() });
+    repair(21, WriteAction::ReturnByOperator { item: WorkItemId { run: id, number: 1 }, note: why() });
     give_back(2, 60);
     server.advance(1);
     give_back(3, 86_400);
@@ -263,10 +266,10 @@ fn write_repair_samples(server: &RaftServer, run: RunId) {
     let (person, deputy) = (Assigned::Person("fin@example.com".to_owned()), Assigned::Group("g_ops".to_owned()));
     let reassign = Reassign { item: WorkItemId { run, number: 1 }, to: person.clone(), reason: reason(), announced: 2 };
     for (number, who, action) in [
-        (1, "olga", Action::Reassign(Box::new(reassign))),
-        (2, "mira", Action::RequestStop { run, reason: reason() }),
-        (3, "olga", Action::DeclineStop { run, reason: reason() }),
-        (4, "mira", Action::RequestStop { run, reason: reason() }),
+        (1, "olga", WriteAction::Reassign(Box::new(reassign))),
+        (2, "mira", WriteAction::RequestStop { run, reason: reason() }),
+        (3, "olga", WriteAction::DeclineStop { run, reason: reason() }),
+        (4, "mira", WriteAction::RequestStop { run, reason: reason() }),
     ] {
         let id = ChangeId { request: [number; 16], body: [number; 16] };
         wait(server.api.repair_run(&caller(who), id, run, action)).unwrap();
@@ -337,10 +340,10 @@ fn write_follow_up_samples(server: &RaftServer) {
         let action = if number == 31 {
             let question =
                 Some(Question { item: 1, to: quorate_proto::Assigned::Person("kim@example.com".to_owned()) });
-            Action::Comment { run, comment: Box::new(Comment { text: "Why?".to_owned(), file: None, question }) }
+            WriteAction::Comment { run, comment: Box::new(Comment { text: "Why?".to_owned(), file: None, question }) }
         } else {
             let (work_item, snapshot) = (text(&view, "workItems.0.id"), text(&view, "workItems.0.snapshot"));
-            Action::Decide(Box::new(Decide {
+            WriteAction::Decide(Box::new(Decide {
                 run,
                 work_item,
                 snapshot,
@@ -385,7 +388,7 @@ fn write_gate_samples(server: &RaftServer) {
     let started = server.ok("mira", "start_run", r#"{"process":"gated","inputs":{"order":"A"},"requestId":"gated"}"#);
     let (run, reader) = (text(&started, "run.id").parse().unwrap(), Box::new(Principal::Identity(caller("mira").id)));
     let (id, reason) = (ChangeId { request: [30; 16], body: [30; 16] }, "Why.".to_owned());
-    wait(server.api.repair_run(&caller("olga"), id, run, Action::RemoveReader { run, reader, reason })).unwrap();
+    wait(server.api.repair_run(&caller("olga"), id, run, WriteAction::RemoveReader { run, reader, reason })).unwrap();
     wait(server.api.note(&caller("olga"), "gated", "runs_exported", vec!["runs: 1".to_owned()])).unwrap();
     let [org, by, person] = ["demo", "olga", "mira"].map(str::to_owned);
     server.catalog(CatalogCommand::EndSessions { org, by, person });

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use agentprocess::json::Value;
-use quorate_proto::shard::{Action, ShardCommand, Write};
+use quorate_proto::shard::{ShardCommand, Write, WriteAction};
 use quorate_proto::take::{StepFilter, Take};
 use quorate_proto::{Attempt, Command, GroupId, Outcome, Reply, RequestIdStatus, RequestReply, RunId};
 use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable, async_trait};
@@ -78,7 +78,7 @@ fn a_late_copy_of_an_empty_take_takes_nothing() {
     server.advance(1);
     let take = Take { filter: StepFilter::default(), after: None, key: 1, lease_limit: 3 };
     let context = Settings::new("").write_context();
-    let action = Action::TakeStep(Box::new(take));
+    let action = WriteAction::TakeStep(Box::new(take));
     let write =
         Box::new(Write { caller: caller("a1"), request, fingerprint: [0; 32], context, evaluation: None, action });
     let id_status = RequestIdStatus::AtHome(Attempt { home, number: 1 });

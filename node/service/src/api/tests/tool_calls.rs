@@ -13,7 +13,7 @@ use quorate_model::admin::FiguresQuery;
 use quorate_model::bindings::{self, BindingsFile, Context};
 use quorate_proto::catalog::{CatalogCommand, ChangeId, SetBindings};
 use quorate_proto::schedules::ScheduleId;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Caller, Code, Grant, GroupId};
 use quorate_raft::groups::Groups as _;
 use quorate_statemachine::shard::keys::Key;
@@ -171,7 +171,7 @@ impl<'a, G: TestGroups> Refund<'a, G> {
 
     pub(super) fn free(&self, who: &str, number: u32) -> Result<(), Code> {
         let (run, id) = (self.run.parse().unwrap(), ChangeId { request: [self.next_request(); 16], body: [77; 16] });
-        let action = Action::FreeCall { run, step: "pay".to_owned(), number, reason: "Not paid.".to_owned() };
+        let action = WriteAction::FreeCall { run, step: "pay".to_owned(), number, reason: "Not paid.".to_owned() };
         wait(self.server.api.repair_run(&caller(who), id, run, action)).map_err(|refusal| refusal.code)
     }
 
@@ -267,7 +267,7 @@ fn a_call_of_unknown_outcome_goes_to_a_person_however_its_claim_ends() {
         |refund, claim| assert_eq!(at(&refund.end(claim, 1, "unknown"), "data.escalated"), Some(&true.into())),
         |refund, _| {
             let (run, id) = (refund.run.parse().unwrap(), ChangeId { request: [200; 16], body: [1; 16] });
-            let action = Action::EndClaim { run, step: "pay".to_owned(), holder: None, reason: "r".to_owned() };
+            let action = WriteAction::EndClaim { run, step: "pay".to_owned(), holder: None, reason: "r".to_owned() };
             wait(refund.server.api.repair_run(&caller("olga"), id, run, action)).unwrap();
         },
     ];

@@ -13,20 +13,20 @@ use quorate_views::call_reply::CallReply;
 
 use super::tools_profile::check_destination;
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::{ToolResult, invalid, storage_error};
 
-fn action(call: &Call) -> Option<u32> {
+fn action(call: &ApiCall) -> Option<u32> {
     call.arguments.number("action").and_then(|number| u32::try_from(number).ok())
 }
 
 impl Api {
-    pub(crate) async fn withdraw_action(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn withdraw_action(&self, call: &ApiCall) -> ToolResult {
         self.record_calls(call, &self.verify_token(call).await?, CallEntry::Withdraw { action: action(call) }).await
     }
 
-    pub(crate) async fn begin_action(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn begin_action(&self, call: &ApiCall) -> ToolResult {
         let token = self.verify_token(call).await?;
         let mut schema = call.arguments.string("schema");
         if let Some(destination) = call.arguments.str("destination") {
@@ -58,7 +58,7 @@ impl Api {
         Ok(answer)
     }
 
-    pub(crate) async fn actions_of_claim(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn actions_of_claim(&self, call: &ApiCall) -> ToolResult {
         let (token, state) = self.current_claim(call).await?;
         let of = [ActionsOf { run: token.run, item: None }];
         let found = of_runs(&state, &self.definitions, state.at, &call.caller.org, &of, u64::MAX)

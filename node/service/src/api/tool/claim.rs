@@ -7,7 +7,7 @@ use std::time::Duration;
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
 use quorate_proto::ask;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{GroupId, Pauses, Refusal, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::claimable::{self, Preview};
@@ -19,7 +19,7 @@ use quorate_views::run::{Data, StepEntry};
 use tokio::sync::{Mutex as Lock, OwnedMutexGuard};
 
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::{ToolError, ToolResult, storage_error};
 
@@ -61,7 +61,7 @@ impl RunningClaims {
 }
 
 impl Api {
-    pub(crate) async fn claim(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn claim(&self, call: &ApiCall) -> ToolResult {
         let run = self.run_of(call).await?;
         let (step, key) = (call.arguments.required_string("stepId")?, self.signing_key().await?.id);
         let (request, lease_limit) = (call.arguments.required_string("requestId")?, self.settings.repeated_leases);
@@ -91,7 +91,7 @@ impl Api {
             {
                 return Err(refusal.into());
             }
-            let action = Action::ClaimIfReady { run, step: step.clone(), key, seen, lease_limit };
+            let action = WriteAction::ClaimIfReady { run, step: step.clone(), key, seen, lease_limit };
             let result = self.write(call, run.0.shard, action).await;
             drop(turn);
             if !matches!(&result, Err(ToolError::Refused(refusal)) if *refusal == claimable::outdated()) {

@@ -6,14 +6,14 @@ use agentprocess::json::{Object, Value};
 use agentprocess::time::Span;
 use quorate_model::view::{self, RunView};
 use quorate_proto::ask::{self, for_reader};
-use quorate_proto::shard::{Action, Token};
+use quorate_proto::shard::{Token, WriteAction};
 use quorate_proto::{Caller, Refusal, Report, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::{read, refuse};
 use quorate_views::View;
 
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::{ToolError, ToolResult, invalid, retry, storage_error, unexpected};
 use crate::api::signing::token::is_holder;
@@ -23,14 +23,14 @@ const TOOLS_MAX: usize = 200;
 const FILES_MAX: usize = 1000;
 
 impl Api {
-    pub(crate) async fn give_back(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn give_back(&self, call: &ApiCall) -> ToolResult {
         let token = self.verify_token(call).await?;
         let note = call.arguments.non_blank("note");
         let pause = Span(call.arguments.number("pauseSeconds").unwrap_or(0).saturating_mul(1000));
-        self.write(call, token.run.0.shard, Action::GiveBack { token, note, pause }).await
+        self.write(call, token.run.0.shard, WriteAction::GiveBack { token, note, pause }).await
     }
 
-    pub(crate) async fn report(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn report(&self, call: &ApiCall) -> ToolResult {
         let a = &call.arguments;
         let too_long =
             [("tools", TOOLS_MAX), ("files", FILES_MAX)].into_iter().filter(|(name, max)| a.items(name).len() > *max);
@@ -58,11 +58,11 @@ impl Api {
         let [input, output] = [report.input_tokens, report.output_tokens].map(Option::unwrap_or_default);
         let shard = token.run.0.shard;
         if input + output == 0 {
-            return self.write(call, shard, Action::Report { token, report, files }).await;
+            return self.write(call, shard, WriteAction::Report { token, report, files }).await;
         }
         let prices = self.prices(&call.caller.org);
         let cost = prices.zip(report.model.as_ref()).and_then(|(prices, model)| prices.cost(model, input, output));
-        self.write(call, shard, Action::ReportTokens { token, report: Box::new(report), files, cost }).await
+        self.write(call, shard, WriteAction::ReportTokens { token, report: Box::new(report), files, cost }).await
     }
 
     pub(crate) fn prices(&self, org: &str) -> Option<Prices> {
@@ -70,7 +70,7 @@ impl Api {
     }
 
     /// The call's token, and a state in which its claim is valid.
-    pub(super) async fn current_claim(&self, call: &Call) -> Result<(Token, GroupState), ToolError> {
+    pub(super) async fn current_claim(&self, call: &ApiCall) -> Result<(Token, GroupState), ToolError> {
         let (token, org) = (self.verify_token(call).await?, &call.caller.org);
         if !is_holder(&call.caller, &token) {
             return Err(refuse::foreign_token().into());
@@ -83,7 +83,7 @@ impl Api {
     }
 
     /// The file evidence in the data of a claim's run, with names and new URLs.
-    pub(crate) async fn files_of_claim(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn files_of_claim(&self, call: &ApiCall) -> ToolResult {
         let (token, state) = self.current_claim(call).await?;
         let org = &call.caller.org;
         let run = read::get_run(&state, &self.definitions, org, token.run, state.at).map_err(|e| storage_error(&e))?;

@@ -18,12 +18,12 @@ use quorate_views::call_reply::CheckedCall;
 use quorate_views::{Raw, View};
 
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::envelope::{ToolResult, storage_error};
 
 impl Api {
     /// A gateway keeps no state, so it asks for the rules of a claim at each call.
-    pub(crate) async fn claimed(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn claimed(&self, call: &ApiCall) -> ToolResult {
         let (token, state) = self.current_claim(call).await?;
         let claimed = view::claimed(&state, &self.definitions, &call.caller, &token, state.at);
         let mut claimed = claimed.map_err(|e| storage_error(&e))??;
@@ -35,7 +35,7 @@ impl Api {
     }
 
     /// What a process says about a call outside any run. The answer is current, so no read passes after the bindings have made it an action.
-    pub(crate) async fn check_call(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn check_call(&self, call: &ApiCall) -> ToolResult {
         let (caller, process) = (&call.caller, call.arguments.required_string("process")?);
         let read = |state: &GroupState| -> Result<_, Fatal> {
             let version = catalog::latest(state, &caller.org, &process)?.filter(|row| !row.retired);

@@ -4,13 +4,13 @@ use quorate_statemachine::shard::read;
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::{ToolResult, storage_error};
 use crate::api::runs::secrets::hide_secrets;
 
 impl Api {
-    pub(crate) async fn get_run(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn get_run(&self, call: &ApiCall) -> ToolResult {
         let run = self.run_of(call).await?;
         let state = self.state_after_timers(group_of(run), Some(run)).await?;
         let view = read::get_run_for(&state, &self.definitions, &call.caller, run, state.at);

@@ -5,13 +5,13 @@ use quorate_proto::{Caller, CallerKind, ClientInfo, WorkKey};
 use quorate_views::work_item::{AssignedItem, ReadyItem};
 
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::envelope::ToolResult;
 use crate::api::lists::list::Position;
 use crate::api::work::work_list::WorkList;
 
 impl Api {
-    pub(crate) async fn get_work(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn get_work(&self, call: &ApiCall) -> ToolResult {
         // Replicas of an agent have the same list, whatever their address.
         let caller = Caller { client: ClientInfo::default(), ..call.caller.clone() };
         let list = WorkList { caller, process: call.arguments.string("process") };

@@ -8,14 +8,14 @@ use quorate_views::View;
 use quorate_views::server::{ListedProcess, Requirements};
 
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::envelope::ToolResult;
 use crate::api::lists::page::DEFAULT_PAGE_BYTES;
 
 const PROCESSES_PER_PAGE: usize = 100;
 
 impl Api {
-    pub(crate) async fn list_processes(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn list_processes(&self, call: &ApiCall) -> ToolResult {
         let after: Option<String> = self.cursor(call).await?;
         let (items, last) = self.read(GroupId::Catalog, |state| page(state, &call.caller.org, after)).await?;
         self.page(call, items, last).await

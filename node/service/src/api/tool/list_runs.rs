@@ -8,7 +8,7 @@ use quorate_proto::{Caller, GroupId, PageSize, Refusal, RunFilter, RunId, RunLis
 use quorate_views::run::ListedRun;
 
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::envelope::ToolResult;
 use crate::api::lists::list::{ListPage, Position};
 
@@ -17,7 +17,7 @@ use crate::api::lists::list::{ListPage, Position};
 const QUERIES_MAX: usize = 10;
 
 impl Api {
-    pub(crate) async fn list_runs(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn list_runs(&self, call: &ApiCall) -> ToolResult {
         let a = &call.arguments;
         let filter = RunFilter {
             process: a.string("process"),

@@ -2,18 +2,18 @@
 
 use agentprocess::json::Object;
 use quorate_proto::Code;
-use quorate_proto::shard::{Action, Token, Write};
+use quorate_proto::shard::{Token, Write, WriteAction};
 use quorate_proto::tools::CallEntry;
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::tools::receipts;
 use sha2::{Digest, Sha256};
 
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::envelope::{ToolError, ToolResult, storage_error};
 
 impl Api {
-    pub(crate) async fn receipt(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn receipt(&self, call: &ApiCall) -> ToolResult {
         let (token, state) = self.current_claim(call).await?;
         receipts::check_not_paused(&state, &self.definitions, &call.caller, &token)
             .map_err(|e| storage_error(&e))??;
@@ -26,7 +26,7 @@ impl Api {
     pub(super) async fn receipt_in(
         &self,
         state: GroupState,
-        call: &Call,
+        call: &ApiCall,
         token: &Token,
         tool: Option<&str>,
     ) -> Result<Option<String>, ToolError> {
@@ -45,7 +45,7 @@ impl Api {
     }
 
     /// Takes effect once for each lease.
-    async fn record_receipt(&self, call: &Call, token: Token) -> Result<(), ToolError> {
+    async fn record_receipt(&self, call: &ApiCall, token: Token) -> Result<(), ToolError> {
         let shard = token.run.0.shard;
         let request = format!("{}:receipt {}", token.run, token.number);
         let write = Write {
@@ -54,7 +54,7 @@ impl Api {
             request,
             context: self.settings.write_context(),
             evaluation: None,
-            action: Action::RecordCalls { token, entry: Box::new(CallEntry::Receipt) },
+            action: WriteAction::RecordCalls { token, entry: Box::new(CallEntry::Receipt) },
         };
         self.coordinate(write, shard).await.map(drop)
     }

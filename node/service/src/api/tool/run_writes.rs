@@ -1,32 +1,32 @@
 //! The writes on one run: `renew`, `submit`, `escalate`, `decide`, `cancel`, `send_event`.
 
-use quorate_proto::shard::{Action, Decide, Decision, Submission, Token};
+use quorate_proto::shard::{Decide, Decision, Submission, Token, WriteAction};
 use quorate_proto::{Refusal, RunId};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::read;
 use quorate_statemachine::shard::refuse::run_not_found;
 
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::{ToolResult, invalid};
 use crate::api::signing::token::is_holder;
 
 impl Api {
-    pub(crate) async fn renew(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn renew(&self, call: &ApiCall) -> ToolResult {
         let token = self.verify_token(call).await?;
         // A blank note must not replace an earlier one (RENEW-RACE).
         let progress = call.arguments.non_blank("progress");
         let key = self.signing_key().await?.id;
-        self.write(call, token.run.0.shard, Action::Renew { token, progress, key }).await
+        self.write(call, token.run.0.shard, WriteAction::Renew { token, progress, key }).await
     }
 
-    pub(crate) async fn submit(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn submit(&self, call: &ApiCall) -> ToolResult {
         let (token, submission) = self.submitted(call).await?;
-        self.write(call, token.run.0.shard, Action::Submit { token, submission }).await
+        self.write(call, token.run.0.shard, WriteAction::Submit { token, submission }).await
     }
 
-    pub(super) async fn submitted(&self, call: &Call) -> Result<(Token, Submission), Refusal> {
+    pub(super) async fn submitted(&self, call: &ApiCall) -> Result<(Token, Submission), Refusal> {
         let token = self.verify_token(call).await?;
         let has_claim = |state: &GroupState| {
             Ok(is_holder(&call.caller, &token) && read::is_current_claim(state, &call.caller.org, &token)?)
@@ -35,11 +35,11 @@ impl Api {
         Ok((token, submission))
     }
 
-    pub(crate) async fn escalate(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn escalate(&self, call: &ApiCall) -> ToolResult {
         let note = call.arguments.required_non_blank("note")?;
         let token = self.verify_token(call).await?;
         let may_have_members = self.may_have_decider(&call.caller.org, token.run).await?;
-        self.write(call, token.run.0.shard, Action::Escalate { token, note, may_have_members }).await
+        self.write(call, token.run.0.shard, WriteAction::Escalate { token, note, may_have_members }).await
     }
 
     /// Whether the escalation group of a run may have members. If not, the operators are notified (ESC-WHERE).
@@ -53,7 +53,7 @@ impl Api {
     }
 
     /// Checks here only that the arguments fit the decision, which needs no state (DECIDE-ORDER).
-    pub(crate) async fn decide(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn decide(&self, call: &ApiCall) -> ToolResult {
         let a = &call.arguments;
         let decision = a.required_string("decision")?;
         let issues = decide_issues(call, &decision);
@@ -75,19 +75,19 @@ impl Api {
             _ => Decision::Failed { note: a.required_non_blank("note")? },
         };
         let decide = Decide { run, work_item, snapshot, decision };
-        self.write(call, run.0.shard, Action::Decide(Box::new(decide))).await
+        self.write(call, run.0.shard, WriteAction::Decide(Box::new(decide))).await
     }
 
-    pub(crate) async fn cancel(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn cancel(&self, call: &ApiCall) -> ToolResult {
         let reason = call.arguments.required_non_blank("reason")?;
         let run = self.run_of(call).await?;
-        self.write(call, run.0.shard, Action::Cancel { run, reason }).await
+        self.write(call, run.0.shard, WriteAction::Cancel { run, reason }).await
     }
 
-    pub(crate) async fn send_event(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn send_event(&self, call: &ApiCall) -> ToolResult {
         let run = self.run_of(call).await?;
         // The state machine validates the name, since the refusal for an ended run comes first (ERR-TOOLS).
-        let action = Action::SendEvent {
+        let action = WriteAction::SendEvent {
             run,
             name: call.arguments.required_string("name")?,
             data: call.arguments.object("data"),
@@ -95,14 +95,14 @@ impl Api {
         self.write(call, run.0.shard, action).await
     }
 
-    pub(crate) async fn run_of(&self, call: &Call) -> Result<RunId, Refusal> {
+    pub(crate) async fn run_of(&self, call: &ApiCall) -> Result<RunId, Refusal> {
         let run: RunId = call.arguments.required_string("runId")?.parse().map_err(|_| run_not_found())?;
         if self.shard_exists(run.0.shard).await? { Ok(run) } else { Err(run_not_found()) }
     }
 }
 
 /// Issues of arguments that do not fit the decision (DECIDE-ARGS, NOTE-BLANK).
-fn decide_issues(call: &Call, decision: &str) -> Vec<String> {
+fn decide_issues(call: &ApiCall, decision: &str) -> Vec<String> {
     let a = &call.arguments;
     if decision == "completed" {
         return if a.has("note") { vec!["note: not with completed; say it in summary".to_owned()] } else { vec![] };

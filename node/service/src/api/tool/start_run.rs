@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 use quorate_proto::ask;
 use quorate_proto::bindings::InstallRules;
 use quorate_proto::pauses::InstallPauses;
-use quorate_proto::shard::{Action, BoundStart, InstallVersion, ShardCommand};
+use quorate_proto::shard::{BoundStart, InstallVersion, ShardCommand, WriteAction};
 use quorate_proto::{Code, Command, GroupId, Refusal, Reply, RunId, RunRevision, ShardedId, Usage};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::read::{self as catalog, VersionRow};
@@ -13,7 +13,7 @@ use quorate_statemachine::catalog::{bindings, pauses};
 use quorate_statemachine::shard::read::{self, InstalledVersion, RequestRow};
 use quorate_statemachine::shard::run_keys;
 
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::envelope::{ToolError, ToolResult, retry, storage_error};
 use crate::api::{Api, random_bytes};
 
@@ -26,7 +26,7 @@ struct StartData {
 }
 
 impl Api {
-    pub(crate) async fn start_run(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn start_run(&self, call: &ApiCall) -> ToolResult {
         let shard = call.shard.ok_or_else(|| retry("the call has no shard"))?;
         let (a, org) = (&call.arguments, &call.caller.org);
         let process = a.required_string("process")?;
@@ -69,10 +69,10 @@ impl Api {
         let added = Usage { open_runs: u64::from(!start.test), stored_bytes: 1 };
         let admission = self.admit(org, added).await;
         let action = if rules.is_some_and(|rules| rules.key.is_some() || !rules.files.is_empty()) {
-            Action::StartBound(Box::new(start))
+            WriteAction::StartBound(Box::new(start))
         } else {
             let BoundStart { run, process, version, inputs, test, .. } = start;
-            Action::StartRun { run, process, version, inputs, test }
+            WriteAction::StartRun { run, process, version, inputs, test }
         };
         self.write_new(&admission, call, shard, self.new_write(call, action)?).await
     }
@@ -98,7 +98,7 @@ impl Api {
     }
 
     /// The run that an earlier try of the call has started in this shard. Its key may lead to another shard by now.
-    async fn recorded_start(&self, call: &Call, shard: u16) -> Result<Option<RunRevision>, Refusal> {
+    async fn recorded_start(&self, call: &ApiCall, shard: u16) -> Result<Option<RunRevision>, Refusal> {
         let request = call.arguments.required_string("requestId")?;
         let state = self.groups.state_with_own_writes(GroupId::Shard(shard)).await?;
         let row = read::request(&state, &call.caller.org, &request).map_err(|e| storage_error(&e))?;

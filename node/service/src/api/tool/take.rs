@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Span;
-use quorate_proto::shard::{Action, Write};
+use quorate_proto::shard::{Write, WriteAction};
 use quorate_proto::take::{StepFilter, Take};
 use quorate_proto::{Caller, CallerKind, Code, Grant, GroupId, Refusal, Reply, Taken, WorkKey};
 use quorate_raft::groups::GroupState;
@@ -19,7 +19,7 @@ use quorate_views::work_item::ReadyItem;
 use super::with_history;
 use crate::api::Api;
 use crate::api::calls::arguments::Arguments;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::{self, Envelope, ToolError, ToolResult, invalid, retry, storage_error};
 use crate::api::resources::{PROCESS_WORK, WORK};
@@ -65,7 +65,7 @@ fn with_first_lease(mut write: Write, arguments: &Object) -> Write {
 
 impl Api {
     /// Runs at the leader of the request id's home. After a take in another shard, the call goes there for its answer.
-    pub(crate) async fn take(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn take(&self, call: &ApiCall) -> ToolResult {
         if call.caller.kind != CallerKind::Agent {
             return Err(Denied::NotAgent.into());
         }
@@ -90,7 +90,7 @@ impl Api {
             && self.groups.state(GroupId::Catalog).await.is_ok_and(|state| in_state(&state))
     }
 
-    async fn take_oldest(&self, call: &Call, filter: &StepFilter) -> ToolResult {
+    async fn take_oldest(&self, call: &ApiCall, filter: &StepFilter) -> ToolResult {
         let own = call.shard.ok_or_else(|| retry("this node has not opened the added shards yet"))?;
         let backlog = self.backlog(&call.caller, filter);
         let state = self.groups.state_with_own_writes(GroupId::Shard(own)).await?;
@@ -112,7 +112,7 @@ impl Api {
         for round in 1..=ROUNDS_MAX {
             // Even without a step in sight, the log must decide: an earlier try may have taken one, or may still do so.
             let shard = found.unwrap_or(own);
-            let action = Action::TakeStep(self.new_take(filter, backlog.after(shard)).await?);
+            let action = WriteAction::TakeStep(self.new_take(filter, backlog.after(shard)).await?);
             match self.coordinate(with_first_lease(self.new_write(call, action)?, call.arguments.fields()), shard).await
             {
                 Ok(reply) => return self.answer_take(call, own, reply).await,
@@ -132,7 +132,7 @@ impl Api {
         Err(retry("another attempt of this call is running").into())
     }
 
-    async fn answer_take(&self, call: &Call, own: u16, reply: Reply) -> ToolResult {
+    async fn answer_take(&self, call: &ApiCall, own: u16, reply: Reply) -> ToolResult {
         let Reply::Taken { taken, .. } = reply else { return Err(retry("unexpected reply of the shard").into()) };
         if taken.claim.run.0.shard != own {
             return Err(ToolError::RetryInShard(taken.claim.run.0.shard));
@@ -140,7 +140,7 @@ impl Api {
         Ok(with_claim(Object::new().into(), self.taken_view(call, *taken).await?))
     }
 
-    pub(crate) async fn submit_and_take(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn submit_and_take(&self, call: &ApiCall) -> ToolResult {
         let wanted = call.arguments.object("take");
         let filter = wanted.as_ref().map(filter).transpose()?;
         let (token, submission) = self.submitted(call).await?;
@@ -153,8 +153,8 @@ impl Api {
             }
         }
         let action = match take {
-            Some(take) => Action::SubmitAndTake { token, submission, take },
-            None => Action::Submit { token, submission },
+            Some(take) => WriteAction::SubmitAndTake { token, submission, take },
+            None => WriteAction::Submit { token, submission },
         };
         let write = with_first_lease(self.new_write(call, action)?, &wanted.unwrap_or_default());
         let reply = self.coordinate(write, shard).await?;
@@ -177,7 +177,7 @@ impl Api {
     }
 
     /// The result of `claim`, with the fields of an item of `get_work`. `null` if the run was deleted before the call was repeated.
-    async fn taken_view(&self, call: &Call, taken: Taken) -> ToolResult {
+    async fn taken_view(&self, call: &ApiCall, taken: Taken) -> ToolResult {
         let Taken { revision, claim, leases_ended, pauses } = taken;
         let state = self.groups.state_with_own_writes(group_of(claim.run)).await?;
         let run = read::run_summary(&state, &call.caller.org, claim.run).map_err(|e| storage_error(&e))?;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::StepKind;
 use agentprocess::json::{Object, Value};
-use quorate_proto::shard::{Action, Token};
+use quorate_proto::shard::{Token, WriteAction};
 use quorate_proto::tools::{CallEntry, CallOutcome, CallResult, ToolCall, Try};
 use quorate_proto::{Code, GroupId, Refusal, RunId};
 use quorate_statemachine::catalog::read as catalog;
@@ -18,7 +18,7 @@ use quorate_views::server::AgentSteps;
 use quorate_views::texts::DO_NOT_CALL;
 
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::calls::route::group_of;
 use crate::api::envelope::{ToolResult, invalid, storage_error};
 
@@ -81,7 +81,7 @@ fn call_result(fields: &Object) -> CallResult {
 }
 
 impl Api {
-    pub(crate) async fn begin_call(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn begin_call(&self, call: &ApiCall) -> ToolResult {
         let fields = call.arguments.fields();
         let number = call.arguments.number("try").and_then(|number| u32::try_from(number).ok());
         let in_try = number.map(|number| Try { number, is_program: is_set(fields, "program") });
@@ -120,7 +120,7 @@ impl Api {
         Ok(answer)
     }
 
-    pub(crate) async fn end_call(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn end_call(&self, call: &ApiCall) -> ToolResult {
         let number = call.arguments.number("call").and_then(|number| u32::try_from(number).ok()).unwrap_or(0);
         let status = call.arguments.number("status").and_then(|status| u8::try_from(status).ok());
         let token = self.verify_token(call).await?;
@@ -140,7 +140,7 @@ impl Api {
         view::recorded(&state, run, revision).map_err(|e| storage_error(&e))?.ok_or_else(run_not_found)
     }
 
-    pub(crate) async fn record_reads(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn record_reads(&self, call: &ApiCall) -> ToolResult {
         let items = call.arguments.items("calls");
         if !(1..=READS_MAX).contains(&items.len()) {
             return Err(invalid(vec![format!("calls: must have 1 to {READS_MAX} items")]).into());
@@ -150,15 +150,16 @@ impl Api {
         self.record_calls(call, &self.verify_token(call).await?, entry).await
     }
 
-    pub(super) async fn record_calls(&self, call: &Call, token: &Token, entry: CallEntry) -> ToolResult {
+    pub(super) async fn record_calls(&self, call: &ApiCall, token: &Token, entry: CallEntry) -> ToolResult {
         let state = self.groups.state_with_own_writes(group_of(token.run)).await?;
         let entry = conceal::entry(&state, &call.caller.org, token, entry).map_err(|e| storage_error(&e))?;
         let entry = Box::pin(self.cleared(call, token, entry, state)).await?;
-        self.write(call, token.run.0.shard, Action::RecordCalls { token: token.clone(), entry: Box::new(entry) }).await
+        self.write(call, token.run.0.shard, WriteAction::RecordCalls { token: token.clone(), entry: Box::new(entry) })
+            .await
     }
 
     /// Lets a worker find a misspelt `--step`. Runs may still be at the steps of older versions.
-    pub(crate) async fn agent_steps(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn agent_steps(&self, call: &ApiCall) -> ToolResult {
         let org = &call.caller.org;
         let read = |state: &dyn Read| -> Result<BTreeSet<String>, Fatal> {
             let mut names = match call.arguments.string("process") {

@@ -4,14 +4,14 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use quorate_proto::ask;
 use quorate_proto::homes::{HomesCommand, MovedId};
-use quorate_proto::shard::{Action, ShardCommand};
+use quorate_proto::shard::{ShardCommand, WriteAction};
 use quorate_proto::{
     Attempt, Capacity, Command, FileId, GroupId, Refusal, Reply, RequestCommand, RequestReply, ShardedId, Usage,
 };
 use quorate_statemachine::layout::Layout;
 
 use crate::api::Api;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::envelope::{ToolError, ToolResult, invalid, retry};
 use crate::api::files::upload_store::unavailable;
 use crate::api::sha256::Sha256;
@@ -26,7 +26,7 @@ const HOMES_MAX: usize = 3;
 impl Api {
     /// Stores the file in the home shard of the request id. The call is not forwarded, since a file can exceed the size
     /// limit of a message between nodes. Instead, this node proposes each chunk.
-    pub(crate) async fn upload(&self, call: &Call) -> ToolResult {
+    pub(crate) async fn upload(&self, call: &ApiCall) -> ToolResult {
         let mut shard = None;
         for _ in 0..HOMES_MAX {
             match self.upload_to(call, shard).await {
@@ -38,7 +38,7 @@ impl Api {
     }
 
     /// `shard`: the new home, if the id has moved during an earlier try.
-    async fn upload_to(&self, call: &Call, shard: Option<u16>) -> ToolResult {
+    async fn upload_to(&self, call: &ApiCall, shard: Option<u16>) -> ToolResult {
         let (a, org) = (&call.arguments, &call.caller.org);
         let content = a.str("contentBase64").unwrap_or_default();
         let bytes = decode_base64(content, self.settings.upload_bytes_max).map_err(|issue| invalid(vec![issue]))?;
@@ -67,7 +67,7 @@ impl Api {
                 }
             }
         }
-        let action = Action::Upload {
+        let action = WriteAction::Upload {
             file,
             file_name: a.required_string("fileName")?,
             content_type: a.required_string("contentType")?,

@@ -71,7 +71,7 @@ impl Api {
         if let Some(run) = uri.strip_prefix(Journal::SCHEME).filter(|_| caller.kind == CallerKind::Human) {
             return Some(self.read_journal(caller, run).await);
         }
-        // A gateway tells its agent why a held call has failed.
+        // A gateway tells its agent why a pending call has failed.
         let reads_actions = caller.kind == CallerKind::Human || caller.gateway().is_some();
         if let Some(id) = uri.strip_prefix(ACTIONS_SCHEME).filter(|_| reads_actions) {
             return self.read_actions(caller, id).await;

@@ -22,7 +22,7 @@ use tokio::time::Instant;
 
 use super::{Accepted, VerifiedRequest};
 use crate::api::calls::arguments::Arguments;
-use crate::api::calls::call::Call;
+use crate::api::calls::call::ApiCall;
 use crate::api::envelope::retry;
 use crate::api::lists::query::QUERY_LIMIT;
 use crate::api::{Api, ToolId, tools};
@@ -171,7 +171,7 @@ impl Api {
         let known = tools().iter().find(|known| known.id == tool).ok_or_else(|| retry("no such tool"))?;
         arguments.set("requestId", "trigger");
         let arguments = Arguments::parse(known, &self.settings, arguments.to_string().as_bytes())?;
-        let call = Call {
+        let call = ApiCall {
             caller: caller.clone(),
             tool,
             arguments: arguments.with_request_id(request),

@@ -12,7 +12,7 @@ use quorate_views::work_item::ReadyItem;
 use serde::{Deserialize, Serialize};
 
 use super::expiring::ExpiringMap;
-use crate::api::calls::call::{Call, PeerRequest, PeerResponse};
+use crate::api::calls::call::{ApiCall, PeerRequest, PeerResponse};
 use crate::api::envelope::Envelope;
 use crate::api::{Api, ToolId};
 
@@ -59,7 +59,7 @@ impl Offers {
     }
 
     /// Remembers who has lost a claim. Other steps than the first do not count: their agents do not follow the order of the list.
-    pub(crate) fn note_answer(&self, call: &Call, answer: &Envelope) {
+    pub(crate) fn note_answer(&self, call: &ApiCall, answer: &Envelope) {
         if call.tool == ToolId::Claim
             && answer.error_code == Some(Code::Conflict)
             && let Some(step) = call.arguments.string("runId").zip(call.arguments.string("stepId"))

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::chain::read_mark;
 use super::findings::StoreFault;
 use super::{StoreRole, Stores};
-use crate::announce::{AnnouncementStore, AnnouncementStores, CallStores};
+use crate::intents::{CallStores, IntentStore, IntentStores};
 
 const FIRST_TEST_POLL: Duration = Duration::from_millis(50);
 
@@ -22,9 +22,9 @@ impl CallStores for Stores {
         self.own_url().is_some() || self.findings().history.needed().next().is_some()
     }
 
-    async fn places(&self) -> Result<AnnouncementStores, BlockReason> {
+    async fn places(&self) -> Result<IntentStores, BlockReason> {
         let history = self.refresh();
-        let mut places = AnnouncementStores::default();
+        let mut places = IntentStores::default();
         for (url, role) in self.roles(&history).into_iter().filter(|(_, role)| *role != StoreRole::Files) {
             let is_waived = history.is_waived(&url);
             match self.known_fault(&url, role).await? {
@@ -36,7 +36,7 @@ impl CallStores for Stores {
                 Err(_) if is_waived => continue,
                 opened => opened?,
             };
-            let place = || AnnouncementStore { url: url.clone(), store: store.clone(), is_waived };
+            let place = || IntentStore { url: url.clone(), store: store.clone(), is_waived };
             // With relatives, the read also covers a store that has stopped to refuse overwrites since its last test.
             if role == StoreRole::Earlier || is_waived || !history.replaced.is_empty() {
                 places.searched.push(place());
@@ -93,7 +93,7 @@ impl Stores {
         }
     }
 
-    /// Waits for the first test of the own store, since an announcement could otherwise overwrite that of another cluster.
+    /// Waits for the first test of the own store, since an intent record could otherwise overwrite that of another cluster.
     async fn known_fault(&self, url: &str, role: StoreRole) -> Result<Option<StoreFault>, BlockReason> {
         loop {
             self.check_may_act()?;

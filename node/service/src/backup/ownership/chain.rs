@@ -6,7 +6,7 @@
 //! .quorate-owner-2    {"takeover": {"cluster": "B", "replaced": ["A"]}}     or {"answer": {"cluster": "A"}}, whichever is first
 //! .quorate-owner-3    {"uses": {"cluster": "B", "url": "s3://new", …}}      B announces its calls in another store
 //! .quorate-owner-4    {"acted": {"cluster": "B"}}                           or {"undo": {"cluster": "A", …}}, whichever is first
-//! calls/mark          a random text, which is lost together with the announcements
+//! calls/mark          a random text, which is lost together with the intent records
 //! ```
 //!
 //! The numbered objects are the *links*. Each is created only if it does not exist, and never changes. So all clusters see the same
@@ -62,7 +62,7 @@ pub(super) enum Link {
     Uses {
         cluster: String,
         url: String,
-        /// The mark. Without one, the store can have a backup, but no announcement yet. Release 0.5.0 also names stores that never worked.
+        /// The mark. Without one, the store can have a backup, but no intent record yet. Release 0.5.0 also names stores that never worked.
         mark: Option<String>,
     },
     Acted {
@@ -83,7 +83,7 @@ pub(super) enum Link {
 pub(super) struct Chain {
     pub(super) first: Option<OwnerFile>,
     pub(super) links: Vec<Link>,
-    /// Whether the store's mark is read. Only a store with announcements has one.
+    /// Whether the store's mark is read. Only a store with intent records has one.
     pub(super) reads_mark: bool,
     pub(super) mark: Option<String>,
 }

@@ -1,7 +1,7 @@
 //! Finds all stores and clusters that are related to a backup.
 //!
 //! For example, B is restored from the backup of A in OLD, and has the store NEW. It notes that in the chain of OLD. If A is restored a
-//! second time, that note leads to NEW, which has the backup and the announcements of B.
+//! second time, that note leads to NEW, which has the backup and the intent records of B.
 //!
 //! A held cluster writes to no chain. So each other backup in these stores can be that of a relative, and only its catalog tells.
 
@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::time::Timestamp;
 use anyhow::{Context as _, ensure};
-use quorate_proto::limits::Announcement;
+use quorate_proto::limits::IntentRecord;
 use quorate_proto::stores::{History, KnownStore, store_key};
 
 use super::chain::{self, Chain, Store};
 use super::failure;
-use crate::announce::objects::{self, AnnouncementObject};
 use crate::backup::{GroupProgress, Storage, clusters, is_in_future};
+use crate::intents::objects::{self, IntentObject};
 
 /// What a restore knows before it reads other backups.
 #[derive(Default)]
@@ -245,12 +245,12 @@ impl RelatedBackups {
     }
 
     /// The last object of a call from the wanted number on, in any readable store.
-    pub async fn announcement(&self, wanted: &Announcement) -> anyhow::Result<Option<AnnouncementObject>> {
-        let mut last: Option<AnnouncementObject> = None;
+    pub async fn intent_record(&self, wanted: &IntentRecord) -> anyhow::Result<Option<IntentObject>> {
+        let mut last: Option<IntentObject> = None;
         // The next object can be in a store that was searched already.
         for _ in 0..self.stores.len() {
             let number = last.as_ref().map_or(wanted.number, |last| last.number + 1);
-            let next = Announcement { name: wanted.name.clone(), number };
+            let next = IntentRecord { name: wanted.name.clone(), number };
             let mut found = Vec::new();
             for (url, FoundStore { store, .. }) in &self.stores {
                 found.extend(objects::find(&**store, &next).await.with_context(|| url.clone())?);

@@ -13,7 +13,7 @@ use super::chain::{Chain, MARK, Store};
 use crate::backup::contract::ContractViolation;
 use crate::standing::ServiceState;
 
-/// A failed announcement stays in the status for this long. An action that waits tries again sooner.
+/// A failed intent record stays in the status for this long. An action that waits tries again sooner.
 const CALL_FAILURE_TIME: Duration = Duration::from_secs(70);
 /// How long a store must fail before leaders move. They do not move for a single failed request.
 const HANDOVER_AFTER: Duration = Duration::from_secs(5);
@@ -46,7 +46,7 @@ pub(super) struct StoreFindings {
     /// The fault that the last check found.
     pub(super) fault: Option<StoreFault>,
     pub(super) last_test: Option<ContractTestResult>,
-    /// The last failure of an announcement. The checks can pass meanwhile, for example while the store throttles some requests.
+    /// The last failure of an intent record. The checks can pass meanwhile, for example while the store throttles some requests.
     pub(super) call_failure: Option<(Instant, String)>,
 }
 
@@ -90,7 +90,7 @@ impl StoreFault {
 }
 
 impl StoreFindings {
-    /// Why no announcement is tried there.
+    /// Why no intent record is tried there.
     pub(super) fn known_fault(&self) -> Option<&StoreFault> {
         self.fault.as_ref().or_else(|| self.last_test.as_ref()?.fault.as_ref())
     }
@@ -136,7 +136,7 @@ impl OwnershipFindings {
         self.is_confirmed |= self.standing.is_some() && authority.stops(BlockedWork::Effects).is_none();
         // A node without stores has asked none, so its peers cannot learn from it.
         authority.is_confirmed = self.is_confirmed && authority.store.is_some();
-        if authority.stops(BlockedWork::AnnouncedCalls).is_some() {
+        if authority.stops(BlockedWork::CallsWithIntent).is_some() {
             let since = self.blocked_since.get_or_insert_with(Instant::now);
             authority.has_better_peer = self.has_unblocked_peer && since.elapsed() >= HANDOVER_AFTER;
         } else {

@@ -117,7 +117,7 @@ impl Stores {
             findings.replacement = findings.replacement.take().or(replacement);
             findings.is_confirmed |= peers.values().any(|peer| peer.is_confirmed);
             findings.has_unblocked_peer =
-                peers.values().any(|peer| peer.is_confirmed && peer.stops(BlockedWork::AnnouncedCalls).is_none());
+                peers.values().any(|peer| peer.is_confirmed && peer.stops(BlockedWork::CallsWithIntent).is_none());
         });
     }
 

@@ -46,8 +46,8 @@ pub async fn owner(store: &dyn ObjectStore) -> Option<String> {
 }
 
 /// What each node reads in a store before it acts. It includes objects that do not exist, which a policy can answer with a refusal.
-pub async fn read_owners(store: &dyn ObjectStore, has_announcements: bool) -> Result<(), String> {
-    Chain { reads_mark: has_announcements, ..Chain::default() }.update(store).await.map_err(error_text)
+pub async fn read_owners(store: &dyn ObjectStore, has_intent_records: bool) -> Result<(), String> {
+    Chain { reads_mark: has_intent_records, ..Chain::default() }.update(store).await.map_err(error_text)
 }
 
 /// What a store is to this node.
@@ -55,7 +55,7 @@ pub async fn read_owners(store: &dyn ObjectStore, has_announcements: bool) -> Re
 enum StoreRole {
     /// The cluster's own `backup.url`.
     Own,
-    /// Another store with announcements that the history needs.
+    /// Another store with intent records that the history needs.
     Earlier,
     /// The store of uploads, or the archive.
     Files,
@@ -94,7 +94,7 @@ impl Stores {
         self.urls.get(BACKUP).map(|url| store_key(url))
     }
 
-    /// The other stores whose announcements count.
+    /// The other stores whose intent records count.
     pub fn earlier_urls(&self) -> Vec<String> {
         let roles = self.roles(&self.findings().history);
         roles.into_iter().filter(|(_, role)| *role == StoreRole::Earlier).map(|(url, _)| url).collect()

@@ -1,4 +1,4 @@
-//! Copies the announcements of an earlier store to that of the backup, so that the cluster no longer needs the earlier one.
+//! Copies the intent records of an earlier store to that of the backup, so that the cluster no longer needs the earlier one.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use futures_util::future::try_join_all;
 use object_store::ObjectStore;
 use object_store::path::Path;
 use quorate_env::object_storage::{error_text, listed_in_time};
-use quorate_model::admin::MovedAnnouncements;
+use quorate_model::admin::MovedIntentRecords;
 use quorate_proto::{Code, Refusal};
 use tokio::time::Instant;
 
 use super::Stores;
-use crate::announce::{CallStores as _, objects};
+use crate::intents::{CallStores as _, objects};
 use crate::standing::ServiceState;
 
 const CONCURRENT_COPIES: usize = 32;
@@ -25,7 +25,7 @@ fn refusal(why: &str) -> Refusal {
 
 impl Stores {
     /// Copies the objects whose paths follow `after`, for a few seconds.
-    pub async fn copy_announcements(&self, from: &str, after: &str) -> Result<MovedAnnouncements, Refusal> {
+    pub async fn copy_intent_records(&self, from: &str, after: &str) -> Result<MovedIntentRecords, Refusal> {
         let to = self.check_move(from).await?;
         let copied = async { copy_part(&*self.open(from).await?, &*self.open(&to).await?, after).await };
         let part = copied.await.map_err(|error| Refusal::new(Code::Retry, error_text(error)))?;
@@ -38,7 +38,7 @@ impl Stores {
         Ok(part)
     }
 
-    /// Checks that the announcements can move away from this store, and returns the destination.
+    /// Checks that the intent records can move away from this store, and returns the destination.
     async fn check_move(&self, from: &str) -> Result<String, Refusal> {
         let history = self.refresh();
         let to = self.own_url().ok_or_else(|| refusal("this node has no backup.url"))?;
@@ -66,7 +66,7 @@ impl Stores {
 }
 
 /// A folder lists its files in no order, so each of the 256 prefixes is listed whole and sorted.
-async fn copy_part(from: &dyn ObjectStore, to: &dyn ObjectStore, after: &str) -> anyhow::Result<MovedAnnouncements> {
+async fn copy_part(from: &dyn ObjectStore, to: &dyn ObjectStore, after: &str) -> anyhow::Result<MovedIntentRecords> {
     let start = Instant::now();
     let mut copied = 0;
     let mut prefixes = listed_in_time(from.list_with_delimiter(Some(&objects::FOLDER.into()))).await?.common_prefixes;
@@ -82,9 +82,9 @@ async fn copy_part(from: &dyn ObjectStore, to: &dyn ObjectStore, after: &str) ->
             try_join_all(requests).await?;
             copied += batch.len() as u64;
             if start.elapsed() >= PART_TIME {
-                return Ok(MovedAnnouncements { copied, next: batch.last().map(Path::to_string) });
+                return Ok(MovedIntentRecords { copied, next: batch.last().map(Path::to_string) });
             }
         }
     }
-    Ok(MovedAnnouncements { copied, next: None })
+    Ok(MovedIntentRecords { copied, next: None })
 }

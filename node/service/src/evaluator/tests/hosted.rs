@@ -36,7 +36,7 @@ async fn deployment(refuse: fn(&serde_json::Value) -> Option<&'static str>) -> (
 }
 
 /// The probability of yes, and the requests that it took.
-async fn ask_once(openai: &OpenAi, requests: &Requests) -> (Result<Answer, String>, Vec<serde_json::Value>) {
+async fn ask_once(openai: &OpenAi, requests: &Requests) -> (Result<EvaluatorAnswer, String>, Vec<serde_json::Value>) {
     let yes_no = EvaluatorRequest { questions: questions()[..1].to_vec(), ..request("Done.") };
     let answer = openai.ask(&yes_no).await.map(|evaluated| evaluated.answers[0].clone());
     (answer.map_err(|error| error.to_string()), std::mem::take(&mut *requests.lock().unwrap()))
@@ -54,9 +54,9 @@ async fn a_reasoning_model_gets_only_the_parameters_that_it_accepts() {
     })
     .await;
     let openai = openai.with_reasoning_effort(Some("low".to_owned()));
-    assert_eq!(ask_once(&openai, &requests).await.0, Ok(Answer::YesNo(number("0"))));
+    assert_eq!(ask_once(&openai, &requests).await.0, Ok(EvaluatorAnswer::YesNo(number("0"))));
     let (answer, sent) = ask_once(&openai, &requests).await;
-    assert_eq!((answer, sent.len()), (Ok(Answer::YesNo(number("0"))), 1), "refusals are remembered");
+    assert_eq!((answer, sent.len()), (Ok(EvaluatorAnswer::YesNo(number("0"))), 1), "refusals are remembered");
     assert_eq!((&sent[0]["max_completion_tokens"], &sent[0]["reasoning_effort"]), (&json!(4096), &json!("low")));
 }
 
@@ -66,7 +66,7 @@ async fn fewer_alternatives_still_give_probabilities() {
         deployment(|request| (request["top_logprobs"] == 20).then_some("'top_logprobs' must be at most 5")).await;
     for count in [2, 1] {
         let (answer, sent) = ask_once(&openai, &requests).await;
-        assert_eq!((answer, sent.len()), (Ok(Answer::YesNo(number("1"))), count));
+        assert_eq!((answer, sent.len()), (Ok(EvaluatorAnswer::YesNo(number("1"))), count));
     }
 }
 
@@ -85,7 +85,7 @@ async fn the_first_token_of_reasoning_is_no_answer() {
     let Reply::Json(yes) = completion(&[("Yes", 1.0)]) else { panic!("not JSON") };
     let thinking = yes.replace(r#""content":"Yes""#, r#""content":null,"reasoning_content":"Yes""#);
     let server = Server::start(vec![Reply::Json(thinking), said(NO)]).await;
-    assert_eq!(ask_openai(&server, 0).await, Some(Answer::YesNo(number("0"))));
+    assert_eq!(ask_openai(&server, 0).await, Some(EvaluatorAnswer::YesNo(number("0"))));
 }
 
 #[tokio::test]
@@ -94,7 +94,7 @@ async fn an_answer_in_a_list_of_parts_is_read() {
     let reply =
         || Reply::Json(json!({ "model": "tiny-1", "choices": [{ "message": { "content": parts } }] }).to_string());
     let server = Server::start(vec![reply(), reply()]).await;
-    assert_eq!(ask_openai(&server, 0).await, Some(Answer::YesNo(number("0"))));
+    assert_eq!(ask_openai(&server, 0).await, Some(EvaluatorAnswer::YesNo(number("0"))));
 }
 
 struct Slow(Duration);

@@ -14,7 +14,7 @@ async fn an_improbable_label_is_no_answer() {
         }
     }
     let server = Server::start(vec![completion(&[("yes", 0.55), ("**", 0.45)]), said(NO)]).await;
-    assert_eq!(ask_openai(&server, 0).await, Some(Answer::YesNo(number("0"))), "the model is asked for JSON");
+    assert_eq!(ask_openai(&server, 0).await, Some(EvaluatorAnswer::YesNo(number("0"))), "the model is asked for JSON");
 }
 
 #[tokio::test]
@@ -32,7 +32,7 @@ async fn reasoning_and_unfinished_text_are_no_answer() {
         (Reply::Json(cut_off), None),
         (said(&format!("<think>Perhaps {YES}")), None),
         (said(&format!("<think>Perhaps {YES}</think>I cannot say.")), None),
-        (said(&format!("<think>Perhaps {YES}</think>{NO}")), Some(Answer::YesNo(number("0")))),
+        (said(&format!("<think>Perhaps {YES}</think>{NO}")), Some(EvaluatorAnswer::YesNo(number("0")))),
     ] {
         assert_eq!(ask_openai(&Server::start(vec![reply]).await, 0).await, expected);
     }

@@ -9,7 +9,7 @@ pub(super) fn sentences(offer: &Offer) -> Vec<String> {
         "have the call checked again"
     } else if offer.has_stopped_call() {
         "allow the call"
-    } else if offer.return_makes_calls() {
+    } else if offer.return_executes_calls() {
         "let the agents execute its open calls"
     } else {
         "return the step with a note"
@@ -17,7 +17,7 @@ pub(super) fn sentences(offer: &Offer) -> Vec<String> {
     let choices = [
         (Answer::Return, returning),
         (Answer::Skip, "skip the action"),
-        (Answer::MadeByHand, "record the action as executed by hand"),
+        (Answer::ExecutedByHand, "record the action as executed by hand"),
         (Answer::Complete, "complete it yourself"),
     ];
     let is_listed = |answer| offer.has(answer) || (!is_assignee && offer.refusal(answer).is_some());

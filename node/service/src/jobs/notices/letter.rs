@@ -206,7 +206,7 @@ fn verb(step: &Step, is_for_person: bool, is_escalated: bool) -> &'static str {
 /// Names a run, such as `Expense claim “Trip to Riga” from Mira Lee (mira@example.com)`.
 fn case(process: &Process, titles: &Titles, view: &RunView, names: &Names) -> String {
     let name = quorate_statemachine::shard::subject::subject(process, &view.data.inputs);
-    // The name of a held call repeats its headline, with the values from before a correction.
+    // The name of a pending call repeats its headline, with the values from before a correction.
     let name = name
         .filter(|_| !is_for_pending_calls(process))
         .map(|(field, value)| format!(" {}", quoted(&cut(&subject_name(&field, &value), NAME_MAX))));

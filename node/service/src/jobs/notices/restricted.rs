@@ -13,7 +13,7 @@ use quorate_raft::groups::GroupState;
 use quorate_statemachine::shard::Definitions;
 use quorate_statemachine::shard::access::{is_restricted, readers};
 use quorate_statemachine::shard::people::refused_calls::REFUSED_CALL;
-use quorate_statemachine::shard::tools::unsettled::UNSETTLED_CALL;
+use quorate_statemachine::shard::tools::unreconciled::UNRECONCILED_CALL;
 use quorate_statemachine::store::Fatal;
 
 use super::letter::write_letter;
@@ -62,13 +62,13 @@ fn hint(Notification { kind, process, .. }: &Notification, title: &str, public_u
     let news = match kind.as_str() {
         "work_opened" | "work_reminder" | "work_reassigned" => "Work waits",
         "step_overdue" => "A step is overdue",
-        UNSETTLED_CALL => "A tool call needs an answer",
+        UNRECONCILED_CALL => "A tool call needs an answer",
         REFUSED_CALL => "A tool call was refused",
         _ => "A run needs help",
     };
     // The run of such a call may have ended.
     let page = match kind.as_str() {
-        UNSETTLED_CALL => "stuck".to_owned(),
+        UNRECONCILED_CALL => "stuck".to_owned(),
         REFUSED_CALL => format!("runs?process={process}&refusedCall=true"),
         _ => format!("runs?process={process}&state=open"),
     };

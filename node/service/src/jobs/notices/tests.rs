@@ -23,7 +23,7 @@ use quorate_adapters::notices::{Delivery, Mail};
 use quorate_env::clock::Clock;
 use quorate_env::delivery::Letter;
 use quorate_proto::catalog::{CatalogCommand, MailChoice, NoticeChoices};
-use quorate_proto::shard::{Action, Decide, Decision, InstallVersion, Write, WriteContext};
+use quorate_proto::shard::{Decide, Decision, InstallVersion, Write, WriteAction, WriteContext};
 use quorate_proto::{Attempt, Caller, CallerKind, Capacity, Reply, RequestIdStatus, RunId, ShardedId};
 use quorate_raft::memory::MemoryGroups;
 use reqwest::Url;
@@ -108,7 +108,7 @@ impl World {
         self.groups.propose(SHARD, Command::Shard(command)).await.unwrap().unwrap()
     }
 
-    async fn write(&mut self, action: Action) {
+    async fn write(&mut self, action: WriteAction) {
         self.requests += 1;
         let context = WriteContext {
             lease: Span(1000),
@@ -127,7 +127,7 @@ impl World {
         let run = RunId(ShardedId { shard: 0, random: [self.requests + 1; 10] });
         let mut inputs = Object::new();
         inputs.set("supplier", supplier).set("amount", 120u64);
-        self.write(Action::StartRun { run, process: "pay".to_owned(), version: 1, inputs, test: false }).await;
+        self.write(WriteAction::StartRun { run, process: "pay".to_owned(), version: 1, inputs, test: false }).await;
         run
     }
 
@@ -142,7 +142,7 @@ impl World {
         let text = |name| item.as_object().unwrap().get(name).unwrap().as_str().unwrap().to_owned();
         let (work_item, snapshot) = (text("id"), text("snapshot"));
         let decision = Decision::Approved { note: note.map(str::to_owned) };
-        self.write(Action::Decide(Box::new(Decide { run, work_item, snapshot, decision }))).await;
+        self.write(WriteAction::Decide(Box::new(Decide { run, work_item, snapshot, decision }))).await;
     }
 
     async fn sign_in(&self, choices: Option<NoticeChoices>) {

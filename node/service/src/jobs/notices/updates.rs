@@ -19,7 +19,7 @@ use quorate_statemachine::shard::people::follow_up::{self, ANSWER, POSSIBLY_TWIC
 use quorate_statemachine::shard::people::refused_calls::REFUSED_CALL;
 use quorate_statemachine::shard::people::review::{self, DEPUTY_EXCLUDED, NO_APPROVER};
 use quorate_statemachine::shard::run::notices::Receivers;
-use quorate_statemachine::shard::tools::unsettled::UNSETTLED_CALL;
+use quorate_statemachine::shard::tools::unreconciled::UNRECONCILED_CALL;
 use quorate_statemachine::shard::webhooks::counts::WEBHOOK_REFUSES;
 use quorate_statemachine::shard::{Definitions, query, read, search};
 use quorate_statemachine::store::Fatal;
@@ -95,7 +95,7 @@ pub(super) fn is_update(notice: &Notification) -> bool {
                 | NO_APPROVER
                 | DEPUTY_EXCLUDED
                 | POSSIBLY_TWICE
-                | UNSETTLED_CALL
+                | UNRECONCILED_CALL
                 | REFUSED_CALL
         )
 }
@@ -189,7 +189,7 @@ fn item(
                 format!("{by} has answered: {name}")
             }
         }
-        POSSIBLY_TWICE | UNSETTLED_CALL | REFUSED_CALL => {
+        POSSIBLY_TWICE | UNRECONCILED_CALL | REFUSED_CALL => {
             let Some(news) = about_calls(state, definitions, notice, &titles.step(&notice.step))? else {
                 return Ok(None);
             };
@@ -252,7 +252,7 @@ fn about_calls(
         return Ok(None);
     };
     let found = RunCalls::read(&found).map_err(|error| Fatal(format!("run {run}: cannot read its calls: {error}")))?;
-    let waiting: Vec<_> = found.calls.iter().filter(|call| call.unsettled).collect();
+    let waiting: Vec<_> = found.calls.iter().filter(|call| call.unreconciled).collect();
     if waiting.is_empty() {
         Ok(None)
     } else if waiting.iter().all(|call| call.has_failed()) {

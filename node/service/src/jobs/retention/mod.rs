@@ -98,7 +98,7 @@ impl Retention {
         // Also during a pause: these runs are gone for clients already, and an operator may have erased them.
         self.finish_deletions(shard).await?;
         let state = self.state(shard).await?;
-        // Until then, the shard does not know which old runs have unsettled calls.
+        // Until then, the shard does not know which old runs have unreconciled calls.
         if backfill::is_running(&state).map_err(text)? {
             return Ok(false);
         }

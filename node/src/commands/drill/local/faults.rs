@@ -24,7 +24,7 @@ const INPUT_BYTES_MAX: u64 = 1 << 16;
 const PAUSES: u32 = 7;
 
 #[derive(Clone, Copy, ValueEnum)]
-enum Action {
+enum DrillAction {
     Kill,
     Freeze,
     Thaw,
@@ -38,7 +38,7 @@ enum LinkAction {
 }
 
 enum Command {
-    Node(Action, usize),
+    Node(DrillAction, usize),
     Link(LinkAction, [usize; 2]),
 }
 
@@ -54,7 +54,7 @@ pub(in crate::commands::drill) async fn run_script(
 ) -> Vec<String> {
     let pause = duration / PAUSES;
     let script = async {
-        for (fault, repair) in [(Action::Kill, Action::Restart), (Action::Freeze, Action::Thaw)] {
+        for (fault, repair) in [(DrillAction::Kill, DrillAction::Restart), (DrillAction::Freeze, DrillAction::Thaw)] {
             sleep(pause).await;
             let status = status_when(target, is_healthy).await;
             let leader = status.nodes.iter().max_by_key(|node| node.leads).context("the cluster has no nodes")?.node;
@@ -125,7 +125,7 @@ fn parse(line: &str) -> Option<Command> {
     let words: Vec<_> = line.split_whitespace().filter(|word| *word != "node").collect();
     let node = |word: &str| word.parse().ok().filter(|node| (1..=COUNT).contains(node));
     match words[..] {
-        [action, target] => Some(Command::Node(Action::from_str(action, true).ok()?, node(target)?)),
+        [action, target] => Some(Command::Node(DrillAction::from_str(action, true).ok()?, node(target)?)),
         [action, one, other] if node(one) != node(other) => {
             Some(Command::Link(LinkAction::from_str(action, true).ok()?, [node(one)?, node(other)?]))
         }
@@ -144,27 +144,27 @@ fn change_link(nodes: &Nodes, recorder: &Recorder, action: LinkAction, [one, oth
     Ok(())
 }
 
-async fn apply(nodes: &mut Nodes, recorder: &Recorder, action: Action, node: usize) -> anyhow::Result<()> {
+async fn apply(nodes: &mut Nodes, recorder: &Recorder, action: DrillAction, node: usize) -> anyhow::Result<()> {
     nodes.check_for_crashes()?;
     let had_majority = has_majority(nodes);
     let record = |text| recorder.add_event(EventKind::Action, text);
     match action {
-        Action::Restart => {
+        DrillAction::Restart => {
             let process = nodes.restart(node).await?;
             record(format!("The drill restarts node {node} as process {process}."));
         }
-        Action::Kill | Action::Freeze | Action::Thaw if nodes.state(node) == State::Killed => {
+        DrillAction::Kill | DrillAction::Freeze | DrillAction::Thaw if nodes.state(node) == State::Killed => {
             eprintln!("Node {node} is not running. To start it, type: restart {node}");
         }
-        Action::Kill => {
+        DrillAction::Kill => {
             record(format!("The drill kills node {node} (SIGKILL)."));
             nodes.kill(node)?;
         }
-        Action::Freeze => {
+        DrillAction::Freeze => {
             nodes.set_frozen(node, true)?;
             record(format!("The drill freezes node {node} (SIGSTOP)."));
         }
-        Action::Thaw => {
+        DrillAction::Thaw => {
             nodes.set_frozen(node, false)?;
             record(format!("The drill thaws node {node} (SIGCONT)."));
         }
@@ -192,8 +192,8 @@ async fn finish(
         outcomes.extend((1..node).map(|other| change_link(nodes, recorder, LinkAction::Repair, [other, node])));
         outcomes.push(nodes.check_for_crashes());
         outcomes.push(match nodes.state(node) {
-            State::Killed => apply(nodes, recorder, Action::Restart, node).await,
-            State::Frozen => apply(nodes, recorder, Action::Thaw, node).await,
+            State::Killed => apply(nodes, recorder, DrillAction::Restart, node).await,
+            State::Frozen => apply(nodes, recorder, DrillAction::Thaw, node).await,
             // The user may have run `kill -STOP`.
             State::Running => nodes.set_frozen(node, false),
         });

@@ -50,10 +50,10 @@ impl<'a> Tab<'a> {
 }
 
 /// The numbers of the actions that the paying agent gets.
-fn to_make(payouts: &Payouts, run: &str) -> Vec<String> {
+fn to_execute(payouts: &Payouts, run: &str) -> Vec<String> {
     let claim = payouts.call("claim", &format!(r#""runId":"{run}","stepId":"pay""#));
-    let make = at(&claim, "extensions.tools.actions.make").unwrap().as_array().unwrap();
-    make.iter().map(|open| at(open, "action").unwrap().to_string()).collect()
+    let execute = at(&claim, "extensions.tools.actions.make").unwrap().as_array().unwrap();
+    execute.iter().map(|open| at(open, "action").unwrap().to_string()).collect()
 }
 
 fn ticks(html: &str) -> Vec<String> {
@@ -73,7 +73,7 @@ fn only_the_ticks_decide_and_the_page_says_so() {
         assert_has(&tab.follow(ONLY_FIRST), &["You approved"]);
     }
     assert_has(&tab.send(&[("decision", "ticked")], StatusCode::CONFLICT).html(), &["decided this already"]);
-    assert_eq!(to_make(&payouts, &run), ["1"]);
+    assert_eq!(to_execute(&payouts, &run), ["1"]);
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn a_form_without_ticks_approves_all_unless_its_button_has_counted_them() {
     tab.html = tab.html.replace(" checked>", ">");
     assert_has(&tab.send(&[("decision", "ticked")], StatusCode::UNPROCESSABLE_ENTITY).html(), &["Tick an action"]);
     tab.follow(&[("decision", "approved")]);
-    assert_eq!(to_make(&payouts, &run), ["1", "2", "3"]);
+    assert_eq!(to_execute(&payouts, &run), ["1", "2", "3"]);
 }
 
 #[test]

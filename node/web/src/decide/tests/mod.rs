@@ -21,7 +21,7 @@ use agentprocess::json::{Number, Value};
 use axum::http::{StatusCode, header};
 use futures_util::future::BoxFuture;
 use quorate_env::evaluator::{Evaluated, EvaluatorRequest};
-use quorate_proto::{Answer, Caller};
+use quorate_proto::{Caller, EvaluatorAnswer};
 use quorate_service::api::Evaluate;
 
 use crate::test_support::api::{SUPPLIER, at, caller, text};
@@ -226,7 +226,7 @@ struct Unsure;
 
 impl Evaluate for Unsure {
     fn evaluate<'a>(&'a self, _: &'a Caller, _: &'a EvaluatorRequest) -> BoxFuture<'a, Option<Evaluated>> {
-        let answers = vec![Answer::YesNo(Number::parse("0.62").unwrap())];
+        let answers = vec![EvaluatorAnswer::YesNo(Number::parse("0.62").unwrap())];
         Box::pin(async { Some(Evaluated { model: "model-1".to_owned(), answers, tokens: 0 }) })
     }
 }

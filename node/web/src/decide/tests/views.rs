@@ -41,7 +41,8 @@ struct Answers(std::sync::Mutex<Vec<(&'static str, &'static str)>>);
 impl Evaluate for Answers {
     fn evaluate<'a>(&'a self, _: &'a Caller, _: &'a EvaluatorRequest) -> BoxFuture<'a, Option<Evaluated>> {
         let (name, confidence) = self.0.lock().unwrap().pop().unwrap();
-        let answers = vec![Answer::Choice { name: name.to_owned(), confidence: Number::parse(confidence).unwrap() }];
+        let answers =
+            vec![EvaluatorAnswer::Choice { name: name.to_owned(), confidence: Number::parse(confidence).unwrap() }];
         Box::pin(async { Some(Evaluated { model: "model-1".to_owned(), answers, tokens: 0 }) })
     }
 }

@@ -2,14 +2,14 @@
 
 use agentprocess::time::{Span, Timestamp};
 use quorate_proto::forecast::Demand;
-use quorate_proto::limits::{Announcement, Full, Hold, Needs, Obstacle, Reserve, UseId};
+use quorate_proto::limits::{Full, Hold, IntentRecord, Needs, Obstacle, Reserve, UseId};
 use quorate_proto::question::{Breach, Question, StopCause, StoppedCall};
 
 use super::Verdict;
 use crate::replay;
-use crate::shard::effects::announced::{ForeignCall, ForeignObject};
 use crate::shard::effects::candidate::{Candidate, CountedLimit, Origin};
 use crate::shard::effects::demand::{BoundLimit, Demands, short_hash};
+use crate::shard::effects::foreign_intent::{ForeignCall, ForeignObject};
 use crate::shard::effects::intents;
 use crate::shard::effects::new_call::NewCall;
 use crate::shard::effects::waivers::Waiver;
@@ -50,7 +50,7 @@ pub(super) fn verdict(candidate: &Candidate<'_>) -> Verdict {
         }
     }
     if let Some(foreign) = foreign_call(&found.causes).filter(|_| has_stores) {
-        return Verdict::Announced(foreign);
+        return Verdict::ForeignIntent(foreign);
     }
     if let Some(question) = intents.as_ref().and_then(|intents| candidate.question_about(&intents.unexplained, &[])) {
         return Verdict::Ask(question);
@@ -72,18 +72,18 @@ pub(super) fn verdict(candidate: &Candidate<'_>) -> Verdict {
         return Verdict::Wait(why, Some(pause));
     }
     let is_listed =
-        |obstacle: &Obstacle| matches!(obstacle, Obstacle::Announced(it, _) if it.step_and_call().is_some());
+        |obstacle: &Obstacle| matches!(obstacle, Obstacle::ForeignIntent(it, _) if it.step_and_call().is_some());
     debug_assert!(request.clearance.obstacles.iter().all(is_listed), "a call begins despite {:?}", request.clearance);
     Verdict::Begin(found.allowed_by)
 }
 
-/// Finds another cluster's announcement of this very call. A value of `once_for` alone stands for another call.
+/// Finds another cluster's intent record of this very call. A value of `once_for` alone stands for another call.
 fn foreign_call(causes: &[StopCause]) -> Option<ForeignCall> {
     let objects = |of_values: bool| {
         causes.iter().filter_map(move |cause| {
-            let StopCause::Announcement { name, number, at, once_for } = cause else { return None };
-            let announcement = Announcement { name: name.clone(), number: *number };
-            (once_for.is_some() == of_values).then_some(ForeignObject { announcement, at: *at })
+            let StopCause::IntentRecord { name, number, at, once_for } = cause else { return None };
+            let intent_record = IntentRecord { name: name.clone(), number: *number };
+            (once_for.is_some() == of_values).then_some(ForeignObject { intent_record, at: *at })
         })
     };
     Some(ForeignCall::new(objects(false).next()?, objects(true)))
@@ -103,8 +103,8 @@ impl<'a> Findings<'a> {
             found.add_limit(limit);
         }
         if let Some(intents) = &candidate.intents {
-            found.add_announcement(intents.own.clone(), None);
-            found.needs.announcements.extend_from_slice(&intents.listings);
+            found.add_intent_record(intents.own.clone(), None);
+            found.needs.intent_records.extend_from_slice(&intents.listings);
         }
         found
     }
@@ -136,7 +136,7 @@ impl<'a> Findings<'a> {
         let Some(first) = demands.first() else { return };
         if self.candidate.intents.is_some() && limit.per.is_none() {
             for demand in demands {
-                self.add_announcement(intents::name_of_value(&demand.counter), Some(name));
+                self.add_intent_record(intents::name_of_value(&demand.counter), Some(name));
             }
         }
         let has_room = self.judge_room(counted);
@@ -180,7 +180,7 @@ impl<'a> Findings<'a> {
         self.candidate.request.clearance.obstacles.iter().find_map(|obstacle| match obstacle {
             Obstacle::Full(name, full) => (*name == demand.counter.limit).then_some(*full),
             Obstacle::FullCounter(counter, full) => (*counter == demand.counter).then_some(*full),
-            Obstacle::Announced(..) | Obstacle::Unreachable(_) => None,
+            Obstacle::ForeignIntent(..) | Obstacle::Unreachable(_) => None,
         })
     }
 
@@ -216,19 +216,19 @@ impl<'a> Findings<'a> {
     }
 
     /// `once_for` names the limit whose value the object stands for.
-    fn add_announcement(&mut self, name: String, once_for: Option<&str>) {
+    fn add_intent_record(&mut self, name: String, once_for: Option<&str>) {
         let Candidate { waivers, request, .. } = self.candidate;
-        if let Some((_, granted)) = waivers.last_announcement(&name).filter(|_| self.allowed_by.is_empty()) {
+        if let Some((_, granted)) = waivers.last_intent_record(&name).filter(|_| self.allowed_by.is_empty()) {
             self.allowed_by.clone_from(&granted.by);
         }
         for obstacle in &request.clearance.obstacles {
-            if let Obstacle::Announced(found, at) = obstacle
+            if let Obstacle::ForeignIntent(found, at) = obstacle
                 && found.name == name
             {
                 let (name, once_for) = (name.clone(), once_for.map(str::to_owned));
-                self.causes.push(StopCause::Announcement { name, number: found.number, at: *at, once_for });
+                self.causes.push(StopCause::IntentRecord { name, number: found.number, at: *at, once_for });
             }
         }
-        self.needs.announcements.push(intents::next_object(name, waivers));
+        self.needs.intent_records.push(intents::next_object(name, waivers));
     }
 }

@@ -68,7 +68,7 @@ fn open_call(candidate: &Candidate<'_>, proposed: &ProposedCall) -> Option<Quest
     let is_done = |row: &CallRow| row.counts() && row.outcome() == CallOutcome::Done;
     let is_repeated = |row: &CallRow| calls.rows.iter().any(|it| is_done(it) && it.key_parts() == row.key_parts());
     let is_unknown = |row: &CallRow| row.counts() && row.outcome() == CallOutcome::Unknown && !is_repeated(row);
-    let (number, row) = calls.numbered().find(|(_, row)| row.details.is_unsettled || is_unknown(row))?;
+    let (number, row) = calls.numbered().find(|(_, row)| row.details.is_unreconciled || is_unknown(row))?;
     Some(about(number, row))
 }
 

@@ -56,10 +56,10 @@ fn repeat(candidate: &Candidate<'_>, direct: &DirectCall) -> Option<Verdict> {
     let has_way_out = candidate.place.level.has(replay::REFUSED_TWINS);
     let is_done = |call| candidate.new.calls.get(call).is_some_and(|old| old.state().is_done());
     let (call, relation) = match direct.repeat {
-        RepeatDecision::Make { .. } => return None,
+        RepeatDecision::Execute { .. } => return None,
         RepeatDecision::Repeat(call) if direct.in_try.is_some() => return Some(Verdict::Repeat(call)),
         RepeatDecision::Repeat(call) => (call, "An earlier try has made this call".to_owned()),
-        RepeatDecision::Unsettled(call) => (call, format!("It repeats call {call}")),
+        RepeatDecision::Unreconciled(call) => (call, format!("It repeats call {call}")),
         // Asking for it again would change nothing.
         RepeatDecision::Ambiguous(call) if has_way_out && !is_done(call) => (
             call,

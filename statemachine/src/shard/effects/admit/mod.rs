@@ -13,8 +13,8 @@ use agentprocess::time::Span;
 use quorate_proto::limits::Needs;
 use quorate_proto::question::{EarlierEffect, EarlierEffects, Question};
 
-use super::announced::ForeignCall;
 use super::candidate::{Candidate, Origin};
+use super::foreign_intent::ForeignCall;
 use super::objection::Objection;
 
 #[derive(Debug)]
@@ -30,7 +30,7 @@ pub(crate) enum Verdict {
     Refuse(Objection),
     Ask(Question),
     /// Another cluster may have made the call.
-    Announced(ForeignCall),
+    ForeignIntent(ForeignCall),
     /// The proposer has not seen these needs.
     Unprepared(Needs),
     /// Without a pause, the caller chooses one that grows.

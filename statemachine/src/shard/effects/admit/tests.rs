@@ -6,7 +6,7 @@ use quorate_proto::actions::ActionRule;
 use quorate_proto::amount::Amount;
 use quorate_proto::call_state::CallNews;
 use quorate_proto::forecast::Demand;
-use quorate_proto::limits::{Announcement, Clearance, CounterId, Full, Limit, Obstacle};
+use quorate_proto::limits::{Clearance, CounterId, Full, IntentRecord, Limit, Obstacle};
 use quorate_proto::question::{EarlierEffect, EarlierEffects, LimitUnit};
 use quorate_proto::tools::{CallOutcome, EffectRule, ToolCall, ToolRule, ToolRules};
 use quorate_proto::{RunId, ShardedId};
@@ -72,7 +72,7 @@ const ACTIONS: &[Row] = &[
     ("people have waived it", |it| prepare(and(and(it, add_limit), waive_limit), Vec::new()), r#"Begin(["olga"])"#),
     ("it has no intent record", add_intents, "Unprepared"),
     ("the store is down", |it| prepare(and(it, add_intents), vec![Obstacle::Unreachable(String::new())]), "Wait"),
-    ("another cluster has that record", |it| prepare(and(it, add_intents), vec![announced()]), "Announced"),
+    ("another cluster has that record", |it| prepare(and(it, add_intents), vec![foreign_intent()]), "ForeignIntent"),
     ("it has listed another call", |it| prepare(and(it, list_foreign_call), Vec::new()), "Ask(PassedOverAction"),
 ];
 
@@ -84,7 +84,7 @@ const DIRECT_CALLS: &[Row] = &[
     ("its gate has closed", |it| it.request.lacking_approval = Some("ok".into()), "Refuse(NotApproved"),
     ("its values are not approved", |it| direct(it).values = Err(String::new()), "Refuse(NotApproved"),
     ("it has a result", |it| direct(it).repeat = RepeatDecision::Repeat(1), "Repeat(1)"),
-    ("it is unknown", |it| direct(it).repeat = RepeatDecision::Unsettled(1), "Refuse(Repeat"),
+    ("it is unknown", |it| direct(it).repeat = RepeatDecision::Unreconciled(1), "Refuse(Repeat"),
     ("it may be a repeat", |it| direct(it).repeat = RepeatDecision::Ambiguous(1), "Refuse(Repeat"),
     ("it is one too many", |it| it.new.calls.rows.push(row(None)), "Refuse(TooMany"),
     (
@@ -95,7 +95,7 @@ const DIRECT_CALLS: &[Row] = &[
     ("an approval has not shown it", hide_from_approval, "Refuse(NotApproved"),
     ("an effect is unexplained", |it| it.earlier.effects.push(PAID), "Ask(PassedOverCall"),
     ("people have seen it", |it| answer(it, ROUND, &[PAID], &[PAID]), "Begin"),
-    ("another cluster has its record", |it| prepare(and(it, add_intents), vec![announced()]), "Announced"),
+    ("another cluster has its record", |it| prepare(and(it, add_intents), vec![foreign_intent()]), "ForeignIntent"),
 ];
 
 #[test]
@@ -140,7 +140,7 @@ fn candidate(is_action: bool) -> Candidate<'static> {
             step_has_actions: false,
             only_reads: false,
             values: Ok(Object::new()),
-            repeat: RepeatDecision::Make { identity: String::new(), effect: 1 },
+            repeat: RepeatDecision::Execute { identity: String::new(), effect: 1 },
             earlier_outcome: String::new(),
             shown: Vec::new(),
         })
@@ -271,12 +271,12 @@ fn list_foreign_call(it: &mut Candidate<'static>) {
     and(it, add_intents).intents.as_mut().expect("intents").unexplained.push(listed);
 }
 
-fn announced() -> Obstacle {
-    Obstacle::Announced(Announcement { name: "own".to_owned(), number: 0 }, None)
+fn foreign_intent() -> Obstacle {
+    Obstacle::ForeignIntent(IntentRecord { name: "own".to_owned(), number: 0 }, None)
 }
 
 /// Does what the node does: it meets the needs of the call, and reports what it has found.
 fn prepare(it: &mut Candidate<'static>, obstacles: Vec<Obstacle>) {
     let Verdict::Unprepared(needs) = admit(it) else { panic!("the call has no needs") };
-    it.request.clearance = leak(Clearance { announces: true, restored_at: None, needs, obstacles });
+    it.request.clearance = leak(Clearance { records_intents: true, restored_at: None, needs, obstacles });
 }

@@ -2,7 +2,7 @@
 
 use agentprocess::time::Span;
 use quorate_proto::catalog::CatalogCommand;
-use quorate_proto::shard::Action;
+use quorate_proto::shard::WriteAction;
 use quorate_proto::{Absence, Assigned, GroupId, Reassign, RunId};
 use quorate_raft::groups::Groups as _;
 use quorate_statemachine::shard::keys::Key;
@@ -41,7 +41,7 @@ fn a_deputy_keeps_the_item_that_she_corrects() {
     let [person, deputy] = ["kim@example.com", "sam@example.com"].map(|who| Assigned::Person(who.to_owned()));
     let item = text(&run.item(), "id").parse().unwrap();
     let reassign = Reassign { item, to: person.clone(), reason: "Hers.".to_owned(), announced: 0 };
-    assert_eq!(run.act("olga", Action::Reassign(Box::new(reassign))), "");
+    assert_eq!(run.act("olga", WriteAction::Reassign(Box::new(reassign))), "");
     let absence = Some(Absence { deputy, since: server.clock.now(), until: None });
     server.catalog(CatalogCommand::SetDeputy { org: "demo".to_owned(), by: "kim".to_owned(), person, absence });
     wait(hand_over(&*server.groups, shard_of(&run.run), server.clock.now())).unwrap();

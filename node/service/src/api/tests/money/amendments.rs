@@ -1,7 +1,7 @@
 //! Approvers leave out and correct actions. The judge is what the tool gets.
 
 use agentprocess::json::Value;
-use quorate_proto::shard::{Action, Decide, Decision};
+use quorate_proto::shard::{Decide, Decision, WriteAction};
 
 use super::{BEGINS, CENTS, Company, TIERS, bindings, money};
 use crate::api::tests::action_limits::assert_has;
@@ -34,7 +34,7 @@ pub(super) const APPROVE: Decision = Decision::Approved { note: None };
 
 impl<G: TestGroups> Refund<'_, G> {
     /// Returns why it is refused.
-    pub(super) fn act(&self, who: &str, action: Action) -> String {
+    pub(super) fn act(&self, who: &str, action: WriteAction) -> String {
         let person = super::treasurer(who);
         let reply = wait(self.server.api.repair_with_reply(&person, new_change(), self.run.parse().unwrap(), action));
         self.server.groups.check();
@@ -44,7 +44,7 @@ impl<G: TestGroups> Refund<'_, G> {
     pub(super) fn send_for(&self, item: &Value, who: &str, decision: Decision) -> String {
         let [work_item, snapshot] = ["id", "snapshot"].map(|field| text(item, field));
         let decide = Decide { run: self.run.parse().unwrap(), work_item, snapshot, decision };
-        self.act(who, Action::Decide(Box::new(decide)))
+        self.act(who, WriteAction::Decide(Box::new(decide)))
     }
 
     pub(super) fn refusal_of(&self, who: &str, decision: Decision) -> String {
@@ -212,10 +212,10 @@ fn a_taken_item_stays_hers_and_can_still_be_released() {
     let server = TestServer::new();
     let run = Company::new(&server, &rule("")).at("ok", &euros(480));
     let item = || text(&run.item(), "id").parse().unwrap();
-    assert_eq!(run.act("kim", Action::TakeItem { item: item() }), "");
+    assert_eq!(run.act("kim", WriteAction::TakeItem { item: item() }), "");
     run.give("kim", correct(1, "/amount", "4000"));
     assert_has(&run.refusal_of("lee", APPROVE), "assigned to");
-    assert_eq!(run.act("kim", Action::ReleaseItem { item: item() }), "");
+    assert_eq!(run.act("kim", WriteAction::ReleaseItem { item: item() }), "");
     run.give("lee", APPROVE);
 }
 
@@ -270,7 +270,7 @@ fn a_finished_action_can_be_proposed_again_without_the_corrected_one_that_it_ref
     run.stopped_at(&run.claim("pay"), 3);
     run.give("olga", Decision::Skipped { note: "Not today.".to_owned() });
     assert_has(&run.stopped_at(&run.claim("pay"), 4), "needs the result of action 3");
-    run.give("olga", Decision::MadeByHand { reference: "T-1".to_owned() });
+    run.give("olga", Decision::ExecutedByHand { reference: "T-1".to_owned() });
     assert!(run.ledger().is_empty());
     run.decide("fin", "rejected");
     let claim = run.claim("assess");
@@ -285,7 +285,7 @@ fn a_finished_action_can_be_proposed_again_without_the_corrected_one_that_it_ref
 #[test]
 fn two_clusters_do_not_pay_two_corrections_of_one_proposal() {
     for values in [[Some("4000"), None], [None, Some("4000")], [Some("4000"), Some("4100")]] {
-        let store = crate::api::tests::announcements::Store::default();
+        let store = crate::api::tests::intent_records::Store::default();
         for (cluster, value) in ["old", "new"].into_iter().zip(values) {
             let server = store.cluster(cluster);
             let run = Company::new(&server, &rule("")).at("ok", &euros(480));

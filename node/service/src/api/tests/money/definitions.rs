@@ -78,7 +78,7 @@ fn one_answer_lets_a_maker_that_compares_nothing_make_all_actions() {
     assert_eq!(run.allow_as(&on_page("kim")), "");
     let claim = run.claim("pay");
     for action in [1, 2] {
-        run.make(&claim, action, "done", "");
+        run.execute(&claim, action, "done", "");
     }
     assert_eq!(run.states(), ["done", "done"]);
     Record::of(&run);

@@ -179,13 +179,13 @@ fn a_payment_that_turns_out_to_have_happened_counts_again() {
         let claim = run.claim("pay");
         run.begin_action(&claim, 1);
         server.advance(60);
-        run.answer(&caller("olga"), Way::Settle("pay", CallAnswer::NotHappened)).unwrap();
+        run.answer(&caller("olga"), Way::Reconcile("pay", CallAnswer::NotHappened)).unwrap();
         cancel(&run);
         assert_eq!(crate::api::tests::action_limits::settle_all(&server), 0);
         if is_by_agent {
             assert_eq!(refusal(&run.end(&claim, 1, "done")), "");
         } else {
-            run.answer(&caller("olga"), Way::Settle("pay", CallAnswer::Happened)).unwrap();
+            run.answer(&caller("olga"), Way::Reconcile("pay", CallAnswer::Happened)).unwrap();
         }
         assert_has(&payouts.pay(INVOICE), REPEATED);
     }
@@ -203,7 +203,7 @@ fn an_action_that_is_made_by_hand_counts() {
         assert_has(&run.attempt("done"), "the limit daily");
         match decision {
             Some(fields) => run.decide_with(&caller("olga"), fields).unwrap(),
-            None => run.answer(&caller("olga"), Way::MadeByHand).unwrap(),
+            None => run.answer(&caller("olga"), Way::ExecutedByHand).unwrap(),
         };
         assert_eq!(run.states(), [state]);
         Record::of(&run);
@@ -219,10 +219,10 @@ fn later_actions_get_the_reference_of_one_that_was_made_by_hand() {
     let run = start(&server, &bindings(ABOVE_100, ""));
     let claim = approved(&run, &[&amount(396), &SEND.replace("/id", "")]);
     run.with(&claim, "quorate_begin_action", r#""action":1,"schema":"s2""#);
-    run.answer(&caller("olga"), Way::MadeByHand).unwrap();
+    run.answer(&caller("olga"), Way::ExecutedByHand).unwrap();
     let claim = run.claim("pay");
     assert_refused(&run.begin_action(&claim, 1), "Action 1 is done");
-    assert_has(&run.make(&claim, 2, "done", "").to_string(), "T-4711");
+    assert_has(&run.execute(&claim, 2, "done", "").to_string(), "T-4711");
     assert_eq!(refusal(&run.submit(&claim, "{}")), "");
     Record::of(&run).without("call_made_by_hand", "").assert_fault("");
 }
@@ -242,7 +242,7 @@ fn an_approval_that_has_waited_too_long_goes_back_to_its_approvers() {
     run.answer(&caller("fin"), Way::Return).unwrap();
     stage.new.advance(7 * DAY - 1);
     let claim = run.claim("pay");
-    run.make(&claim, 1, "done", "");
+    run.execute(&claim, 1, "done", "");
     stage.new.advance(1);
     assert_eq!(at(&run.begin_action(&claim, 2), "data.escalated"), Some(&true.into()));
     assert_eq!(run.states(), ["done", "expired"]);

@@ -81,9 +81,9 @@ fn a_call_names_its_approver_its_renewer_and_who_let_it_be_tried_again() {
     expire(&run);
     run.answer(&caller("olga"), Way::Reassign("g_other")).unwrap();
     run.answer(&member("flo"), Way::Return).unwrap();
-    run.make(&run.claim("pay"), 1, "unknown", "");
-    run.answer(&caller("olga"), Way::Settle("pay", CallAnswer::NotHappened)).unwrap();
-    run.make(&run.claim("pay"), 1, "done", "");
+    run.execute(&run.claim("pay"), 1, "unknown", "");
+    run.answer(&caller("olga"), Way::Reconcile("pay", CallAnswer::NotHappened)).unwrap();
+    run.execute(&run.claim("pay"), 1, "done", "");
 
     let entry = last_call(&server);
     assert_eq!(at(&entry, "approvedBy").unwrap().to_string(), r#"["fin","flo"]"#);

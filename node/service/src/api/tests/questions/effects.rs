@@ -7,7 +7,7 @@ use quorate_proto::tools::CallAnswer;
 use super::scenes::member;
 use super::ways::Way;
 use crate::api::tests::action_limits::{assert_has, settle_all};
-use crate::api::tests::announcements::{Store, UNKNOWN, restored};
+use crate::api::tests::intent_records::{Store, UNKNOWN, restored};
 use crate::api::tests::restored::{backup, restore};
 use crate::api::tests::server::{TestGroups, TestServer, at, caller, text};
 use crate::api::tests::tool_calls::{Refund, refusal};
@@ -60,7 +60,7 @@ impl<G: TestGroups> Refund<'_, G> {
 
     fn pay_and_rework(&self, action: u64) {
         let claim = self.claim("pay");
-        self.make(&claim, action, "done", "");
+        self.execute(&claim, action, "done", "");
         assert_eq!(refusal(&self.submit(&claim, "{}")), "");
         self.decide("fin", "rejected");
     }
@@ -96,7 +96,7 @@ fn a_payment_by_hand_outlasts_a_rework() {
     assert_eq!(run.shown().actions[0].passed_over.as_ref().unwrap().by, "olga");
     run.decide("fin", "approved");
     assert_has(&run.try_action(1), BY_HAND);
-    run.answer(&caller("olga"), Way::MadeByHand).unwrap();
+    run.answer(&caller("olga"), Way::ExecutedByHand).unwrap();
     assert_eq!(run.try_action(2), "");
     assert_eq!(run.states(), ["made_by_hand", "done"]);
 }
@@ -118,7 +118,7 @@ fn a_payment_by_hand_outlasts_other_words_a_correction_and_further_reworks() {
         }
         run.decide("fin", "approved");
         assert_has(&run.try_action(if rejections > 0 { 3 } else { 2 }), BY_HAND);
-        assert_eq!(run.shown().made.len(), 1);
+        assert_eq!(run.shown().executed.len(), 1);
     }
 }
 
@@ -144,7 +144,7 @@ fn a_reworded_payment_goes_to_a_person_who_sees_both() {
     assert_has(&run.try_action(2), "Action 1 was begun, and is no longer proposed.");
     assert!(run.offer(&caller("olga")).asks(QuestionKind::PassedOverAction));
     let shown = run.shown();
-    assert_eq!((shown.made[0].state.as_str(), shown.actions.len()), ("done", 2));
+    assert_eq!((shown.executed[0].state.as_str(), shown.actions.len()), ("done", 2));
     assert_has(&text(&run.item(), "text"), r#""purpose":"Goods"} (earlier, and no longer proposed)"#);
 
     // One answer covers the list that she has seen, and no later one.
@@ -171,8 +171,8 @@ fn a_skipped_payment_is_not_made_in_other_words() {
     let server = TestServer::new();
     let run = start(&server, "", "");
     run.get_approved(&[GOODS, FREIGHT]);
-    run.make(&run.claim("pay"), 1, "failed", "");
-    run.answer(&caller("olga"), Way::Settle("pay", CallAnswer::Skip)).unwrap();
+    run.execute(&run.claim("pay"), 1, "failed", "");
+    run.answer(&caller("olga"), Way::Reconcile("pay", CallAnswer::Skip)).unwrap();
     run.pay_and_rework(2);
     run.get_approved(&[REWORDED, FREIGHT]);
     assert_has(&run.try_action(3), "Action 1 was skipped");
@@ -183,9 +183,9 @@ fn a_call_that_did_not_happen_does_not_hide_a_payment_by_hand() {
     let server = TestServer::new();
     let run = start(&server, "", "");
     run.get_approved(&[GOODS]);
-    run.make(&run.claim("pay"), 1, "unknown", "");
+    run.execute(&run.claim("pay"), 1, "unknown", "");
     run.answer(&caller("olga"), Way::Complete).unwrap();
-    run.answer(&caller("olga"), Way::Settle("pay", CallAnswer::NotHappened)).unwrap();
+    run.answer(&caller("olga"), Way::Reconcile("pay", CallAnswer::NotHappened)).unwrap();
     run.decide("fin", "rejected");
     run.get_approved(&[GOODS]);
     assert_has(&run.try_action(1), BY_HAND);
@@ -205,7 +205,7 @@ fn a_restored_cluster_finds_a_call_whatever_its_arguments() {
         assert_has(&in_new.try_action(1), note);
         if note == UNKNOWN {
             // The list explains that call, so the next action needs no question.
-            in_new.answer(&caller("olga"), Way::Settle("pay", CallAnswer::Happened)).unwrap();
+            in_new.answer(&caller("olga"), Way::Reconcile("pay", CallAnswer::Happened)).unwrap();
             assert_eq!(in_new.try_action(2), "");
         } else {
             in_new.answer(&caller("olga"), Way::Return).unwrap();

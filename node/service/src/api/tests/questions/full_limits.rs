@@ -104,7 +104,7 @@ fn a_payment_by_hand_names_the_limit_that_had_stopped_it() {
     let server = TestServer::new();
     let run = Payouts::new(&server, &hard_limit(20)).via("pay", r#""amount":45"#);
     run.attempt("done");
-    run.answer(&caller("olga"), Way::MadeByHand).unwrap();
+    run.answer(&caller("olga"), Way::ExecutedByHand).unwrap();
     let entry = entries(&server).into_iter().find(|entry| text(entry, "what") == "call_made_by_hand").unwrap();
     assert_eq!(at(&entry, "rule.stoppedBy").unwrap().to_string(), r#"["daily"]"#);
 }

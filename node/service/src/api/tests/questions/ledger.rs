@@ -3,7 +3,7 @@
 use agentprocess::json::Value;
 use quorate_proto::Grant;
 use quorate_proto::question::QuestionKind;
-use quorate_proto::shard::{Action, Decide, Decision};
+use quorate_proto::shard::{Decide, Decision, WriteAction};
 use quorate_proto::tools::CallAnswer;
 use quorate_raft::memory::MemoryGroups;
 
@@ -12,7 +12,7 @@ use super::new_change;
 use super::ways::Way;
 use crate::api::tests::action_limits::{ONCE, assert_has, settle_all};
 use crate::api::tests::action_record::Record;
-use crate::api::tests::announcements::{Store, restored};
+use crate::api::tests::intent_records::{Store, restored};
 use crate::api::tests::server::{TestGroups, TestServer, at, caller, text, wait};
 use crate::api::tests::tool_calls::{self, Refund, assert_refused, refusal};
 
@@ -65,7 +65,7 @@ impl<G: TestGroups> Refund<'_, G> {
         let decision =
             Decision::Corrected { action: 1, pointer: pointer.into(), value: value.into(), note: "n".into() };
         let run = self.run.parse().unwrap();
-        let action = Action::Decide(Box::new(Decide { run, work_item, snapshot, decision }));
+        let action = WriteAction::Decide(Box::new(Decide { run, work_item, snapshot, decision }));
         wait(self.server.api.repair_with_reply(&caller("fin"), new_change(), run, action)).unwrap();
     }
 
@@ -74,7 +74,7 @@ impl<G: TestGroups> Refund<'_, G> {
         let claim = self.claim(step);
         let open = at(&claim, "extensions.tools.actions.make").and_then(Value::as_array).unwrap();
         let numbers = open.iter().map(|action| at(action, "action").and_then(Value::as_u64).unwrap());
-        let calls = numbers.map(|number| self.make(&claim, number, "done", "id: C-7")).collect();
+        let calls = numbers.map(|number| self.execute(&claim, number, "done", "id: C-7")).collect();
         assert_eq!(next.map_or_else(|| refusal(&self.submit(&claim, "{}")), |next| self.route(&claim, next)), "");
         calls
     }
@@ -131,8 +131,8 @@ fn a_payment_by_hand_without_a_proposal_outlasts_a_rework() {
 fn another_tool_does_not_repeat_an_effect_unasked() {
     let pay: fn(&Run<'_>) = |run| drop(run.pay_all("pay", None));
     let skip: fn(&Run<'_>) = |run| {
-        run.make(&run.claim("pay"), 1, "failed", "");
-        run.answer(&caller("olga"), Way::Settle("pay", CallAnswer::Skip)).unwrap();
+        run.execute(&run.claim("pay"), 1, "failed", "");
+        run.answer(&caller("olga"), Way::Reconcile("pay", CallAnswer::Skip)).unwrap();
         run.answer(&caller("olga"), Way::Complete).unwrap();
     };
     let pay_by_hand: fn(&Run<'_>) = |run| {
@@ -156,7 +156,7 @@ fn another_tool_does_not_repeat_an_effect_unasked() {
         assert_eq!(run.route(&claim, "ok"), "");
         run.decide("fin", "approved");
         assert_has(&run.stopped_at(&run.claim("pay"), 2), note);
-        assert_eq!(run.shown().made[0].tool, "shop/refund");
+        assert_eq!(run.shown().executed[0].tool, "shop/refund");
     }
 }
 
@@ -212,12 +212,12 @@ fn an_answer_does_not_cover_an_effect_that_turns_up_later() {
     let run = start_with(&server, "", "late");
     run.get_approved(&[&invoice("I-1"), &invoice("I-2")]);
     let claim = run.claim("pay");
-    run.make(&claim, 1, "done", "");
-    run.make(&claim, 2, "unknown", "");
+    run.execute(&claim, 1, "done", "");
+    run.execute(&claim, 2, "unknown", "");
     let settle = |answer| {
-        let settlement = Box::new(quorate_proto::tools::Settlement { answer, note: "n".to_owned() });
+        let reconciliation = Box::new(quorate_proto::tools::Reconciliation { answer, note: "n".to_owned() });
         let id = run.run.parse().unwrap();
-        let action = Action::SettleCall { run: id, step: "pay".to_owned(), number: 2, settlement };
+        let action = WriteAction::ReconcileCall { run: id, step: "pay".to_owned(), number: 2, reconciliation };
         wait(server.api.repair_with_reply(&caller("olga"), new_change(), id, action)).unwrap();
     };
     settle(CallAnswer::Skip);
@@ -242,11 +242,11 @@ fn a_reference_and_its_value_are_two_effects() {
             let run = start_with(&server, limits, "references");
             run.get_approved(&calls);
             let claim = run.claim("pay");
-            run.make(&claim, 1, "done", "id: C-7");
-            let second = run.make(&claim, 2, "done", "");
+            run.execute(&claim, 1, "done", "id: C-7");
+            let second = run.execute(&claim, 2, "done", "");
             match stop {
                 Some(note) => assert_has(&run.stopped_at(&claim, 3), note),
-                None => assert_ne!(text(&run.make(&claim, 3, "done", ""), "key"), text(&second, "key")),
+                None => assert_ne!(text(&run.execute(&claim, 3, "done", ""), "key"), text(&second, "key")),
             }
             Record::of(&run);
         }
@@ -260,8 +260,8 @@ fn an_action_with_a_reference_keeps_its_key_from_a_later_proposal() {
     let calls = [GOODS, r#"{"amount":48,"to":{"$result":{"action":1,"pointer":"/id"}}}"#];
     run.get_approved(&calls);
     let claim = run.claim("pay");
-    run.make(&claim, 1, "done", "id: C-7");
-    let key = text(&run.make(&claim, 2, "not_made", ""), "key");
+    run.execute(&claim, 1, "done", "id: C-7");
+    let key = text(&run.execute(&claim, 2, "not_made", ""), "key");
     run.give_back(&claim);
     assert_eq!(text(&run.pay_all("pay", None)[0], "key"), key);
     run.decide("fin", "rejected");
@@ -388,9 +388,9 @@ fn a_call_that_did_not_happen_counts_for_no_maximum() {
             let run = start_with(&server, options, "not paid");
             run.get_approved(&[GOODS]);
             let claim = run.claim("pay");
-            run.make(&claim, 1, outcome, "");
+            run.execute(&claim, 1, outcome, "");
             if outcome == "unknown" {
-                run.answer(&caller("olga"), Way::Settle("pay", CallAnswer::NotHappened)).unwrap();
+                run.answer(&caller("olga"), Way::Reconcile("pay", CallAnswer::NotHappened)).unwrap();
             } else {
                 run.give_back(&claim);
             }

@@ -21,14 +21,14 @@ pub(super) use self::ways::new_change;
 use super::action_limits::{ONCE, Payouts};
 use super::server::{TestGroups, TestServer, caller, wait};
 
-/// One stopped call is allowed, and one is made by hand.
+/// One stopped call is allowed, and one is executed by hand.
 pub(super) fn write_samples<G: TestGroups>(server: &TestServer<G>) {
     effects::write_samples(server);
     ledger::write_samples(server);
     let limits = ONCE.replace("/invoice", "/invoice, allowed_by: group:g_ops");
     let mut payouts = Payouts::new(server, &format!("valid_for: 7d, {limits}")).after(100);
     payouts.pay(r#""amount":1,"invoice":6"#);
-    for way in [Way::Return, Way::MadeByHand] {
+    for way in [Way::Return, Way::ExecutedByHand] {
         let run = payouts.via("pay", r#""amount":1,"invoice":6"#);
         run.attempt("done");
         run.answer(&caller("olga"), way).unwrap();

@@ -11,7 +11,7 @@ use quorate_testing::bindings::TRUSTED_REQUESTER;
 use super::ways::Way;
 use crate::api::tests::action_calls::{SEND, approved};
 use crate::api::tests::actions::{ABOVE_100, amount, rule};
-use crate::api::tests::announcements::Store;
+use crate::api::tests::intent_records::Store;
 use crate::api::tests::restored::{backup, restore};
 use crate::api::tests::server::{TestServer, at, caller, text, wait};
 use crate::api::tests::tool_calls::{Refund, refusal};
@@ -61,7 +61,7 @@ impl Stage {
         let options = match question {
             QuestionKind::Limit => ", limits: { daily: { sum: /amount, at_most: 100, per: 1d } }",
             QuestionKind::ExpiredApproval => ", valid_for: 7d",
-            QuestionKind::Announcement => ", limits: { once: { once_for: /amount } }",
+            QuestionKind::IntentRecord => ", limits: { once: { once_for: /amount } }",
             QuestionKind::Approval => ", correctable: [/amount]",
             _ => "",
         };
@@ -82,8 +82,8 @@ impl Stage {
             QuestionKind::EscalatedActions => {
                 drop(run.with(&approved(&run, &payments), "escalate", r#""note":"Help.""#));
             }
-            QuestionKind::UnknownCall => drop(run.make(&approved(&run, &payments), 1, "unknown", "")),
-            QuestionKind::FailedCall => drop(run.make(&approved(&run, &payments), 1, "failed", "")),
+            QuestionKind::UnknownCall => drop(run.execute(&approved(&run, &payments), 1, "unknown", "")),
+            QuestionKind::FailedCall => drop(run.execute(&approved(&run, &payments), 1, "failed", "")),
             QuestionKind::DoneCall => {
                 let claim = reach_mail(&run);
                 run.with(&claim, "quorate_begin_call", r#""tool":"mail/send","arguments":{}"#);
@@ -92,7 +92,7 @@ impl Stage {
             QuestionKind::CallsBeforeBlock => {
                 run.assess(&[20, 30].map(amount), "pay");
                 let claim = run.claim("pay");
-                run.make(&claim, 1, "done", "");
+                run.execute(&claim, 1, "done", "");
                 run.give_back(&claim);
                 for threshold in ["approval_if: { /amount: { above: 10 } }", ABOVE_100] {
                     run.bind(&bind(threshold));
@@ -100,9 +100,9 @@ impl Stage {
                 }
             }
             QuestionKind::Limit => drop(run.stopped_at(&approved(&run, &payments), 1)),
-            QuestionKind::Announcement => {
+            QuestionKind::IntentRecord => {
                 let other = start_as(&self.old, &bind(&format!("{ABOVE_100}{options}")), "other");
-                other.make(&approved(&other, &[r#"{"amount":396,"note":"Other"}"#]), 1, "done", "");
+                other.execute(&approved(&other, &[r#"{"amount":396,"note":"Other"}"#]), 1, "done", "");
                 run.stopped_at(&approved(&run, &payments), 1);
             }
             QuestionKind::ChangedTool => {
@@ -116,7 +116,7 @@ impl Stage {
             }
             QuestionKind::MissingResult => {
                 let claim = approved(&run, &[&amount(396), SEND, &amount(2)]);
-                run.make(&claim, 1, "done", "no id");
+                run.execute(&claim, 1, "done", "no id");
                 run.stopped_at(&claim, 2);
             }
             QuestionKind::ImpossibleAction => {
@@ -136,7 +136,7 @@ impl Stage {
             QuestionKind::RestoredStep => {
                 approve(&run, &payments);
                 let early = backup(server);
-                run.make(&run.claim("pay"), 1, "done", "");
+                run.execute(&run.claim("pay"), 1, "done", "");
                 restore(server, &early, true);
             }
         }
@@ -170,7 +170,7 @@ pub(super) fn approve(run: &Run<'_>, calls: &[String]) {
 
 fn reach_task(run: &Run<'_>) {
     let claim = approved(run, &[amount(396)]);
-    run.make(&claim, 1, "done", "");
+    run.execute(&claim, 1, "done", "");
     assert_eq!(refusal(&run.submit(&claim, "{}")), "");
     run.decide("fin", "approved");
 }

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use agentprocess::json::Value;
 use quorate_model::admin::RestoredQuery;
 use quorate_proto::question::{Answer, QuestionKind};
-use quorate_proto::tools::Settled;
+use quorate_proto::tools::Reconciled;
 use quorate_proto::{Caller, CallerKind, Reply};
 use quorate_raft::groups::Groups as _;
 use quorate_statemachine::shard::questions::table::rows;
@@ -54,7 +54,7 @@ fn ways(question: QuestionKind) -> Vec<Way> {
 fn is_offered(run: &Run<'_>, who: &Caller, way: Way) -> Option<bool> {
     match way {
         _ if who.kind == CallerKind::Agent => None,
-        Way::Settle(step, answer) => {
+        Way::Reconcile(step, answer) => {
             let only = Some((step.to_owned(), 1));
             let call = wait(run.server.api.run_calls(who, run.run.parse().unwrap(), only)).unwrap().calls.remove(0);
             let found = call.answers.iter().find(|own| serde_json::json!(own) == answer.as_str());
@@ -72,7 +72,7 @@ fn is_offered(run: &Run<'_>, who: &Caller, way: Way) -> Option<bool> {
         | Way::Reject
         | Way::Return
         | Way::Skip
-        | Way::MadeByHand
+        | Way::ExecutedByHand
         | Way::Complete
         | Way::Fail
         | Way::Reassign(_) => Some(run.offer(who).has(way.answer())),
@@ -88,7 +88,7 @@ fn try_answer(run: &Run<'_>, who: &Caller, way: Way, is_chooser: bool) -> Seen {
     let is_offered = is_offered(run, who, way);
     let promises_two =
         way == Way::Return && who.kind == CallerKind::Human && run.offer(who).needs_second_person(Answer::Return);
-    let waits = |reply| matches!(reply, Some(Reply::CallSettled(Settled::NeedsSecondPerson)));
+    let waits = |reply| matches!(reply, Some(Reply::CallReconciled(Reconciled::NeedsSecondPerson)));
     let seen = match run.answer(who, way).map(waits) {
         Err(_) => Seen::Refused,
         Ok(true) => Seen::FirstOfTwo,

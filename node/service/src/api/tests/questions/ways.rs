@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use agentprocess::json::Value;
 use quorate_proto::catalog::ChangeId;
 use quorate_proto::question::{Answer, Offer};
-use quorate_proto::shard::{Action, Decide, Decision};
-use quorate_proto::tools::{CallAnswer, Settlement};
+use quorate_proto::shard::{Decide, Decision, WriteAction};
+use quorate_proto::tools::{CallAnswer, Reconciliation};
 use quorate_proto::{Assigned, Caller, Reassign, Reply};
 
 use crate::api::tests::server::{TestGroups, at, text, wait};
@@ -22,14 +22,14 @@ pub(super) enum Way {
     Return,
     ReturnSeveral,
     Skip,
-    MadeByHand,
+    ExecutedByHand,
     Complete,
     Fail,
     /// To this group.
     Reassign(&'static str),
     Confirm,
     /// About the first call of this step.
-    Settle(&'static str, CallAnswer),
+    Reconcile(&'static str, CallAnswer),
     Free(&'static str),
 }
 
@@ -44,7 +44,7 @@ impl Way {
         Self::Return,
         Self::ReturnSeveral,
         Self::Skip,
-        Self::MadeByHand,
+        Self::ExecutedByHand,
         Self::Complete,
         Self::Fail,
         Self::Reassign("g_third"),
@@ -52,7 +52,7 @@ impl Way {
 
     pub(super) fn of_call(step: &'static str) -> Vec<Self> {
         let answers = [CallAnswer::Happened, CallAnswer::NotHappened, CallAnswer::Again, CallAnswer::Skip];
-        answers.into_iter().map(|answer| Self::Settle(step, answer)).chain([Self::Free(step)]).collect()
+        answers.into_iter().map(|answer| Self::Reconcile(step, answer)).chain([Self::Free(step)]).collect()
     }
 
     pub(super) fn answer(self) -> Answer {
@@ -65,12 +65,12 @@ impl Way {
             Self::Return => Answer::Return,
             Self::ReturnSeveral => Answer::ReturnSeveral,
             Self::Skip => Answer::Skip,
-            Self::MadeByHand => Answer::MadeByHand,
+            Self::ExecutedByHand => Answer::ExecutedByHand,
             Self::Complete => Answer::Complete,
             Self::Fail => Answer::Fail,
             Self::Reassign(_) => Answer::Reassign,
             Self::Confirm => Answer::Confirm,
-            Self::Settle(_, answer) => answer.into(),
+            Self::Reconcile(_, answer) => answer.into(),
             Self::Free(_) => Answer::Free,
         }
     }
@@ -84,7 +84,7 @@ impl<G: TestGroups> Refund<'_, G> {
         let decide = |decision| {
             let item = self.item();
             let [work_item, snapshot] = ["id", "snapshot"].map(|field| text(&item, field));
-            Action::Decide(Box::new(Decide { run, work_item, snapshot, decision }))
+            WriteAction::Decide(Box::new(Decide { run, work_item, snapshot, decision }))
         };
         let action = match way {
             Way::Approve | Way::Reject | Way::Return | Way::Fail => {
@@ -97,18 +97,18 @@ impl<G: TestGroups> Refund<'_, G> {
                 decide(Decision::Corrected { action: 1, pointer: "/amount".to_owned(), value: "300".to_owned(), note })
             }
             Way::Skip => decide(Decision::Skipped { note }),
-            Way::MadeByHand => decide(Decision::MadeByHand { reference: note }),
-            Way::ReturnSeveral => Action::ReturnByOperator { item: item(), note },
+            Way::ExecutedByHand => decide(Decision::ExecutedByHand { reference: note }),
+            Way::ReturnSeveral => WriteAction::ReturnByOperator { item: item(), note },
             Way::Reassign(group) => {
                 let to = Assigned::Group(group.to_owned());
-                Action::Reassign(Box::new(Reassign { item: item(), to, reason: note, announced: 0 }))
+                WriteAction::Reassign(Box::new(Reassign { item: item(), to, reason: note, announced: 0 }))
             }
-            Way::Confirm => Action::Confirm { run, note },
-            Way::Settle(step, answer) => {
-                let settlement = Box::new(Settlement { answer, note });
-                Action::SettleCall { run, step: step.to_owned(), number: 1, settlement }
+            Way::Confirm => WriteAction::Confirm { run, note },
+            Way::Reconcile(step, answer) => {
+                let reconciliation = Box::new(Reconciliation { answer, note });
+                WriteAction::ReconcileCall { run, step: step.to_owned(), number: 1, reconciliation }
             }
-            Way::Free(step) => Action::FreeCall { run, step: step.to_owned(), number: 1, reason: note },
+            Way::Free(step) => WriteAction::FreeCall { run, step: step.to_owned(), number: 1, reason: note },
         };
         let reply = wait(self.server.api.repair_with_reply(who, new_change(), run, action));
         self.server.groups.check();

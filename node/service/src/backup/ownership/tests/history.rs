@@ -60,13 +60,13 @@ async fn after_a_move_the_earlier_store_can_go() {
     for name in &names {
         assert_eq!(old.call(name).await, Call::Made);
     }
-    assert!(old.stores.copy_announcements(OLD, "").await.unwrap_err().message.contains("set the new backup.url"));
+    assert!(old.stores.copy_intent_records(OLD, "").await.unwrap_err().message.contains("set the new backup.url"));
     let old = old.stop();
     let new = world.successor("b", NEW).await;
     new.set(OLD, Behaviour::Slow(2000));
-    let mut parts = vec![new.stores.copy_announcements(OLD, "").await.unwrap()];
+    let mut parts = vec![new.stores.copy_intent_records(OLD, "").await.unwrap()];
     while let Some(after) = parts.last().unwrap().next.clone() {
-        parts.push(new.stores.copy_announcements(OLD, &after).await.unwrap());
+        parts.push(new.stores.copy_intent_records(OLD, &after).await.unwrap());
     }
     assert!(parts.len() > 2 && parts.iter().map(|part| part.copied).sum::<u64>() == 80, "{parts:?}");
     new.change(StoreChange::Move { url: OLD.to_owned() }).await;
@@ -152,7 +152,7 @@ async fn a_store_that_was_left_counts_again_if_a_relative_has_used_it() {
     known.apply(&StoreChange::Move { url: NEW.to_owned() });
     let family =
         RelatedBackups::find(&world.backup(), &BackupSearch { history: known, ..BackupSearch::default() }).await;
-    let found = family.announcement(&Announcement { name: "b2".to_owned(), number: 0 }).await.unwrap();
+    let found = family.intent_record(&IntentRecord { name: "b2".to_owned(), number: 0 }).await.unwrap();
     assert_eq!(found.unwrap().cluster.unwrap(), "b");
 }
 
@@ -238,7 +238,7 @@ async fn the_first_call_and_a_move_leave_the_link_to_the_new_store() {
             }
         });
         if moves {
-            cluster.stores.copy_announcements(OLD, "").await.unwrap();
+            cluster.stores.copy_intent_records(OLD, "").await.unwrap();
         } else {
             assert_eq!(cluster.call("a1").await, Call::Made);
         }

@@ -20,7 +20,7 @@ use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::Command;
 use quorate_proto::catalog::CatalogCommand;
 use quorate_proto::codec::Named;
-use quorate_proto::limits::Announcement;
+use quorate_proto::limits::IntentRecord;
 use quorate_proto::stores::StoreChange;
 use quorate_raft::blocker::BlockReason;
 use quorate_raft::groups::Groups;
@@ -29,9 +29,9 @@ use quorate_statemachine::catalog::held::SourceRow;
 use tokio::time::sleep;
 
 use super::*;
-use crate::announce::Announcer;
 use crate::backup::storage::NodeProgress;
 use crate::backup::{GroupProgress, Storage};
+use crate::intents::IntentWriter;
 use access::{Access, Behaviour};
 
 const OLD: &str = "s3://old";
@@ -202,8 +202,8 @@ impl TestCluster {
     }
 
     async fn call(&self, name: &str) -> Call {
-        let announcer = Announcer::with_stores(Arc::clone(&self.stores) as _, self.stores.cluster.clone());
-        match announcer.announce(&[Announcement { name: name.to_owned(), number: 0 }], Timestamp(0)).await {
+        let intent_writer = IntentWriter::with_stores(Arc::clone(&self.stores) as _, self.stores.cluster.clone());
+        match intent_writer.record(&[IntentRecord { name: name.to_owned(), number: 0 }], Timestamp(0)).await {
             Ok(foreign) if foreign.is_empty() => Call::Made,
             Ok(_) => Call::GoesToPerson,
             Err(reason) => Call::Waits(reason),

@@ -9,7 +9,7 @@ async fn cancelled_run(world: &mut World) {
     let run = world.start("Acme <b>").await;
     let caller = Caller { id: "u_olga".to_owned(), operator: true, ..fin() };
     let (context, request) = (crate::api::Settings::new("").write_context(), "cancel".to_owned());
-    let action = Action::Cancel { run, reason: "Ordered twice".to_owned() };
+    let action = WriteAction::Cancel { run, reason: "Ordered twice".to_owned() };
     let write = Write { caller, request, fingerprint: [99; 32], context, evaluation: None, action };
     let id_status = RequestIdStatus::AtHome(Attempt { home: 0, number: u64::MAX });
     world.propose(ShardCommand::Write { id_status, write: Box::new(write) }).await;
@@ -58,7 +58,7 @@ async fn a_question_and_its_answer_each_send_a_message() {
 
     let mut world = World::new().await;
     let run = world.start("Acme").await;
-    let comment = |text: &str, question| Action::Comment {
+    let comment = |text: &str, question| WriteAction::Comment {
         run,
         comment: Box::new(Comment { text: text.to_owned(), file: None, question }),
     };

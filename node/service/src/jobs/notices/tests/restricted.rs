@@ -56,7 +56,7 @@ async fn without_a_mail_server_the_log_has_ids_and_no_run_data() {
     let mut world = World::new().await;
     restrict(&world).await;
     let run = world.start("Canary").await;
-    world.write(Action::RequestStop { run, reason: "Canary is ill.".to_owned() }).await;
+    world.write(WriteAction::RequestStop { run, reason: "Canary is ill.".to_owned() }).await;
     let context = context(&[], None);
     let log = log_of(Notices::new(&world.groups, 0, &context, &Definitions::new()).poll_and_wait()).await;
     assert!(log.contains("stop_requested") && log.contains(&run.to_string()), "{log}");

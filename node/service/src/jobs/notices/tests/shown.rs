@@ -26,7 +26,7 @@ async fn the_subject_names_the_run_and_the_requester_and_the_text_has_no_markdow
 async fn reassign(world: &World, run: RunId, to: Assigned, announced: u32) {
     let (context, request) = (crate::api::Settings::new("").write_context(), format!("to-{announced}"));
     let change = Reassign { item: WorkItemId { run, number: 1 }, to, reason: "Theirs".to_owned(), announced };
-    let (caller, action) = (Caller { operator: true, ..fin() }, Action::Reassign(Box::new(change)));
+    let (caller, action) = (Caller { operator: true, ..fin() }, WriteAction::Reassign(Box::new(change)));
     let write = Write { caller, request, fingerprint: [99; 32], context, evaluation: None, action };
     let id_status = RequestIdStatus::AtHome(Attempt { home: 0, number: u64::MAX });
     world.propose(ShardCommand::Write { id_status, write: Box::new(write) }).await;

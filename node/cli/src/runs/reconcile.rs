@@ -1,4 +1,4 @@
-//! The commands of `quorate runs` that list and settle tool calls.
+//! The commands of `quorate runs` that list and reconcile tool calls.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -7,8 +7,8 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use clap::{Args, Subcommand};
 use quorate_model::admin::{
-    CallAnswer, ErrorDetails, RecordedCall, RunCalls, SettleCallRequest, SettleResult, SettledCall, UnsettledCalls,
-    UnsettledQuery,
+    CallAnswer, ErrorDetails, ReconcileCallRequest, ReconcileResult, ReconciledCall, RecordedCall, RunCalls,
+    UnreconciledCalls, UnreconciledQuery,
 };
 use quorate_model::routes;
 use quorate_model::sentence::quantity;
@@ -27,9 +27,9 @@ const CALLS_MAX: usize = 10_000;
 const WARNING_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Subcommand)]
-pub(crate) enum Settle {
+pub(crate) enum Reconcile {
     /// List the tool calls that wait for a person, or all calls of one run
-    #[command(after_help = who(Operations::unsettled_calls))]
+    #[command(after_help = who(Operations::unreconciled_calls))]
     Calls {
         /// Id of a run
         run: Option<String>,
@@ -38,7 +38,7 @@ pub(crate) enum Settle {
         process: Option<String>,
     },
     /// Say whether a tool call happened, skip an action, or ask for a second effect
-    #[command(name = "settle-call", after_help = who(Operations::settle_call))]
+    #[command(name = "settle-call", after_help = who(Operations::reconcile_call))]
     One {
         /// Id of the run
         run: String,
@@ -53,20 +53,20 @@ pub(crate) enum Settle {
         #[arg(long, value_name = "TEXT")]
         note: Option<String>,
         #[command(flatten)]
-        options: SettleOptions,
+        options: AnswerOptions,
     },
     /// Reconcile several tool calls, for example after an outage
-    #[command(name = "settle-calls", after_help = who(Operations::settle_call))]
+    #[command(name = "settle-calls", after_help = who(Operations::reconcile_call))]
     Several {
         /// A file with one line for each call: RUN STEP CALL ANSWER NOTE, as for `settle-call`
         file: PathBuf,
         #[command(flatten)]
-        options: SettleOptions,
+        options: AnswerOptions,
     },
 }
 
 #[derive(Args)]
-pub(crate) struct SettleOptions {
+pub(crate) struct AnswerOptions {
     /// Only show each call, and check that its answer fits
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -75,46 +75,50 @@ pub(crate) struct SettleOptions {
     pub(crate) yes: bool,
 }
 
-pub(crate) struct Answer {
+pub(crate) struct CallDecision {
     pub(crate) run: RunId,
-    pub(crate) request: SettleCallRequest,
+    pub(crate) request: ReconcileCallRequest,
 }
 
 #[derive(Default, Serialize)]
 struct Results {
-    settled: Vec<SettledCall>,
-    failed: Vec<NotSettled>,
+    #[serde(rename = "settled")]
+    reconciled: Vec<ReconciledCall>,
+    failed: Vec<NotReconciled>,
 }
 
 #[derive(Serialize)]
-struct NotSettled {
+struct NotReconciled {
     run: String,
     step: String,
     call: u32,
     error: ErrorDetails,
 }
 
-impl Settle {
+impl Reconcile {
     pub(crate) async fn run(self, client: &Client) -> anyhow::Result<()> {
         match self {
             Self::Calls { run: Some(run), .. } => {
                 client.run(routes::ListRunCalls { run: run_id(&run)?.to_string() }, print_run_calls).await
             }
-            Self::Calls { run: None, process } => client.print(&unsettled(client, process).await?, print_unsettled),
-            Self::One { run, step, call, answer, note, options } => {
-                let request = SettleCallRequest { step, call, answer, note: note.unwrap_or_default(), dry_run: false };
-                settle_one(client, &Answer { run: run_id(&run)?, request }, &options).await
+            Self::Calls { run: None, process } => {
+                client.print(&unreconciled(client, process).await?, print_unreconciled)
             }
-            Self::Several { file, options } => settle_several(client, &read_answers(&file)?, &options).await,
+            Self::One { run, step, call, answer, note, options } => {
+                let request =
+                    ReconcileCallRequest { step, call, answer, note: note.unwrap_or_default(), dry_run: false };
+                reconcile_one(client, &CallDecision { run: run_id(&run)?, request }, &options).await
+            }
+            Self::Several { file, options } => reconcile_several(client, &read_answers(&file)?, &options).await,
         }
     }
 }
 
-pub(crate) async fn unsettled(client: &Client, process: Option<String>) -> anyhow::Result<UnsettledCalls> {
-    let mut all = UnsettledCalls::default();
+pub(crate) async fn unreconciled(client: &Client, process: Option<String>) -> anyhow::Result<UnreconciledCalls> {
+    let mut all = UnreconciledCalls::default();
     loop {
-        let query = UnsettledQuery { process: process.clone(), cursor: all.next, limit: None };
-        let page = client.send(routes::ListUnsettledCalls { query }).await?;
+        let query = UnreconciledQuery { process: process.clone(), cursor: all.next, limit: None };
+        let page = client.send(routes::ListUnreconciledCalls { query }).await?;
         all.items.extend(page.items);
         all.next = page.next;
         if all.next.is_none() || all.items.len() >= CALLS_MAX {
@@ -134,7 +138,7 @@ fn describe(call: &RecordedCall) -> String {
     lines.iter().map(|text| line(text)).collect::<Vec<_>>().join("\n  ")
 }
 
-fn print_unsettled(found: &UnsettledCalls) {
+fn print_unreconciled(found: &UnreconciledCalls) {
     if found.items.is_empty() {
         return println!("no call waits for a person");
     }
@@ -171,27 +175,30 @@ pub(crate) async fn warn_of_repeats(connection: &Connection, run: &str, step: &s
     let Ok(Ok(found)) = tokio::time::timeout(WARNING_TIMEOUT, calls).await else { return };
     for call in found.calls.iter().filter(|call| call.can_come_again(step)) {
         eprintln!("{}\n  If an agent asks for this call again: {}", describe(call), call.repeat_text());
-        if call.unsettled {
+        if call.unreconciled {
             let command = format!("runs settle-call {run} {} {} ANSWER", call.step, call.call);
             eprintln!("  Reconcile it first: {}", suggest(command));
         }
     }
 }
 
-impl Answer {
-    fn route(&self, dry_run: bool) -> routes::SettleCall {
-        routes::SettleCall { run: self.run.to_string(), body: SettleCallRequest { dry_run, ..self.request.clone() } }
+impl CallDecision {
+    fn route(&self, dry_run: bool) -> routes::ReconcileCall {
+        routes::ReconcileCall {
+            run: self.run.to_string(),
+            body: ReconcileCallRequest { dry_run, ..self.request.clone() },
+        }
     }
 }
 
-fn print_settled(SettledCall { run, step, call, result, found }: &SettledCall) {
+fn print_reconciled(ReconciledCall { run, step, call, result, found }: &ReconciledCall) {
     match found {
         Some(found) => println!("{}\n  The answer fits. {}", describe(found), result.text()),
         None => println!("{run} {step} {call}: {}", result.text()),
     }
 }
 
-async fn settle_one(client: &Client, answer: &Answer, options: &SettleOptions) -> anyhow::Result<()> {
+async fn reconcile_one(client: &Client, answer: &CallDecision, options: &AnswerOptions) -> anyhow::Result<()> {
     if !options.dry_run && !options.yes {
         let tried = client.send(answer.route(true)).await?;
         let question = match answer.request.answer {
@@ -202,17 +209,22 @@ async fn settle_one(client: &Client, answer: &Answer, options: &SettleOptions) -
         };
         confirm(&format!("{}\n{question}", tried.found.as_ref().map_or_default(describe)), false)?;
     }
-    let print = |settled: &SettledCall| {
-        print_settled(settled);
-        if answer.request.answer == CallAnswer::Skip && settled.result == SettleResult::Recorded {
-            println!("To see what the step still needs: {}", suggest(format!("runs show {}", settled.run)));
+    let print = |reconciled: &ReconciledCall| {
+        print_reconciled(reconciled);
+        if answer.request.answer == CallAnswer::Skip && reconciled.result == ReconcileResult::Recorded {
+            println!("To see what the step still needs: {}", suggest(format!("runs show {}", reconciled.run)));
         }
     };
     client.run(answer.route(options.dry_run), print).await
 }
 
-pub(crate) async fn settle_several(client: &Client, answers: &[Answer], options: &SettleOptions) -> anyhow::Result<()> {
-    let is_repeated = |answer: &&Answer| matches!(answer.request.answer, CallAnswer::NotHappened | CallAnswer::Again);
+pub(crate) async fn reconcile_several(
+    client: &Client,
+    answers: &[CallDecision],
+    options: &AnswerOptions,
+) -> anyhow::Result<()> {
+    let is_repeated =
+        |answer: &&CallDecision| matches!(answer.request.answer, CallAnswer::NotHappened | CallAnswer::Again);
     let repeated = answers.iter().filter(is_repeated).count();
     let question =
         format!("Reconcile {}? {repeated} of them can then be retried.", quantity(answers.len() as u64, "call"));
@@ -220,8 +232,8 @@ pub(crate) async fn settle_several(client: &Client, answers: &[Answer], options:
     let mut results = Results::default();
     let sent = send_all(client, answers, options.dry_run, &mut results).await;
     client.print(&results, |results| {
-        results.settled.iter().for_each(print_settled);
-        for NotSettled { run, step, call, error } in &results.failed {
+        results.reconciled.iter().for_each(print_reconciled);
+        for NotReconciled { run, step, call, error } in &results.failed {
             println!("{run} {} {call}: {}", line(step), line(&error.message));
         }
     })?;
@@ -232,14 +244,19 @@ pub(crate) async fn settle_several(client: &Client, answers: &[Answer], options:
     Ok(())
 }
 
-async fn send_all(client: &Client, answers: &[Answer], dry_run: bool, results: &mut Results) -> anyhow::Result<()> {
+async fn send_all(
+    client: &Client,
+    answers: &[CallDecision],
+    dry_run: bool,
+    results: &mut Results,
+) -> anyhow::Result<()> {
     for answer in answers {
         match client.try_send(answer.route(dry_run)).await? {
-            Ok(settled) => results.settled.push(settled),
+            Ok(reconciled) => results.reconciled.push(reconciled),
             Err(refusal) if refusal.error.code == "retry" => bail!("{}", refusal.error.message),
             Err(refusal) => {
-                let SettleCallRequest { step, call, .. } = answer.request.clone();
-                results.failed.push(NotSettled { run: answer.run.to_string(), step, call, error: refusal.error });
+                let ReconcileCallRequest { step, call, .. } = answer.request.clone();
+                results.failed.push(NotReconciled { run: answer.run.to_string(), step, call, error: refusal.error });
             }
         }
     }
@@ -257,7 +274,7 @@ fn read_answer(text: &str) -> anyhow::Result<CallAnswer> {
 }
 
 /// Reads the whole file before anything is sent.
-fn read_answers(file: &Path) -> anyhow::Result<Vec<Answer>> {
+fn read_answers(file: &Path) -> anyhow::Result<Vec<CallDecision>> {
     let text = read_text(file).with_context(|| format!("cannot read {}", file.display()))?;
     let mut answers = Vec::new();
     let mut seen = BTreeSet::new();
@@ -275,15 +292,15 @@ fn read_answers(file: &Path) -> anyhow::Result<Vec<Answer>> {
     Ok(answers)
 }
 
-fn read_line(text: &str) -> anyhow::Result<Answer> {
+fn read_line(text: &str) -> anyhow::Result<CallDecision> {
     let words: Vec<_> = text.split_whitespace().collect();
     let [run, step, call, answer, note @ ..] = words.as_slice() else { bail!("expected RUN STEP CALL ANSWER NOTE") };
-    let request = SettleCallRequest {
+    let request = ReconcileCallRequest {
         step: (*step).to_owned(),
         call: call.parse().context("CALL must be a number")?,
         answer: read_answer(answer)?,
         note: note.join(" "),
         dry_run: false,
     };
-    Ok(Answer { run: run_id(run)?, request })
+    Ok(CallDecision { run: run_id(run)?, request })
 }

@@ -4,23 +4,23 @@ use std::collections::BTreeMap;
 
 use agentprocess::time::Timestamp;
 use futures_util::TryStreamExt as _;
-use quorate_proto::limits::Announcement;
+use quorate_proto::limits::IntentRecord;
 use quorate_proto::tools::CallAnswer::{Happened, NotHappened};
 use quorate_raft::groups::Groups as _;
 use quorate_raft::memory::MemoryGroups;
-use quorate_statemachine::shard::restored::announcements::{self, ForeignObject, FoundObjects};
+use quorate_statemachine::shard::restored::intent_records::{self, ForeignObject, FoundObjects};
 use quorate_statemachine::shard::verify::verify;
 
 use super::action_calls::{SEND, approved};
 use super::action_limits::{ONCE, Payouts, assert_has, settle_all};
 use super::actions::{ABOVE_100, amount, start};
-use super::announcements::{Store, UNKNOWN, restored};
 use super::call_list;
+use super::intent_records::{Store, UNKNOWN, restored};
 use super::outcomes::settle;
 use super::restored::{backup, confirm, restore, table};
 use super::server::{TestServer, text, wait};
 use super::tool_calls::{Refund, refusal};
-use crate::announce::objects;
+use crate::intents::objects;
 
 type Run<'a> = Refund<'a, MemoryGroups>;
 
@@ -37,14 +37,14 @@ fn look_up(store: &Store, server: &TestServer) {
     for shard in server.groups.shards().groups() {
         let mut rows = server.groups.store(shard);
         let mut runs = BTreeMap::<_, FoundObjects>::new();
-        for (run, of_call) in announcements::wanted(&rows).unwrap() {
+        for (run, of_call) in intent_records::wanted(&rows).unwrap() {
             for wanted in of_call.values.into_iter().chain([of_call.own]) {
                 let Some(last) = wait(objects::find(&*store.objects, &wanted)).unwrap().pop() else { continue };
-                let announcement = Announcement { name: wanted.name.clone(), number: last.number };
-                runs.entry(run).or_default().insert(wanted.name, ForeignObject { announcement, at: last.at });
+                let intent_record = IntentRecord { name: wanted.name.clone(), number: last.number };
+                runs.entry(run).or_default().insert(wanted.name, ForeignObject { intent_record, at: last.at });
             }
         }
-        announcements::record(&mut rows, &runs, Timestamp::MAX).unwrap();
+        intent_records::record(&mut rows, &runs, Timestamp::MAX).unwrap();
         server.groups.set_store(shard, rows);
     }
     restore(server, &backup(server), true);
@@ -148,7 +148,7 @@ fn several_actions_of_a_step_wait_at_once() {
     let claim = approved(&lost, &[200, 300, 400, 500].map(amount));
     let run = restored(&lost, &new);
     for (action, outcome) in [(1, "done"), (2, "done"), (3, "not_made")] {
-        lost.make(&claim, action, outcome, "");
+        lost.execute(&claim, action, outcome, "");
     }
     look_up(&store, &new);
     assert_eq!(run.states(), ["unknown", "unknown", "unknown", "open"]);
@@ -160,7 +160,7 @@ fn several_actions_of_a_step_wait_at_once() {
     confirm(&run, "olga").unwrap();
     let claim = run.claim("pay");
     for action in [3, 4] {
-        run.make(&claim, action, "done", "");
+        run.execute(&claim, action, "done", "");
     }
     assert_eq!(run.states(), ["done"; 4]);
     assert_verifies(&run);
@@ -182,7 +182,7 @@ fn a_running_call_stays_one_call_and_an_action_that_needs_its_result_is_unknown_
 
 #[test]
 fn a_call_whose_approval_was_lost_names_no_approver() {
-    // Without the look-up, the call meets its announcement as it begins.
+    // Without the look-up, the call meets its intent record as it begins.
     for looks_up in [true, false] {
         let (store, old, new) = clusters();
         let lost = start(&old, ABOVE_100);
@@ -203,7 +203,7 @@ fn a_call_whose_approval_was_lost_names_no_approver() {
         settle(&run, "olga", 1, Happened).unwrap();
         assert_goes_on(&run);
         let call = &call_list::all(&new)[0];
-        assert!(call.approved_by.is_empty() && call.announced_at.is_some() && call.agent == "server", "{call:?}");
+        assert!(call.approved_by.is_empty() && call.foreign_intent_at.is_some() && call.agent == "server", "{call:?}");
     }
 }
 
@@ -213,7 +213,7 @@ fn new_actions_after_a_rework_still_need_the_confirmation() {
     let lost = start(&old, ABOVE_100);
     let claim = approved(&lost, &[amount(200)]);
     let run = restored(&lost, &new);
-    lost.make(&claim, 1, "done", "");
+    lost.execute(&claim, 1, "done", "");
     look_up(&store, &new);
     settle(&run, "olga", 1, Happened).unwrap();
     assert_goes_on(&run);

@@ -20,7 +20,7 @@ use super::actions::{ABOVE_100, amount, rule, start};
 use super::outcomes::settle;
 use super::server::{TestServer, at, text, wait};
 use super::tool_calls::{RIGHT, Refund, assert_refused, tools};
-use crate::announce::Announcer;
+use crate::intents::IntentWriter;
 
 pub(super) const UNKNOWN: &str = "The outcome of a call of shop/refund is unknown.";
 
@@ -39,8 +39,8 @@ impl Store {
             Box::pin(std::future::ready(opened))
         });
         let server = TestServer::new();
-        let announcer = Announcer::new(open, "file:///backup".to_owned(), id.to_owned());
-        let api = Arc::into_inner(server.api).unwrap().with_announcer(Some(announcer));
+        let intent_writer = IntentWriter::new(open, "file:///backup".to_owned(), id.to_owned());
+        let api = Arc::into_inner(server.api).unwrap().with_intent_writer(Some(intent_writer));
         TestServer { api: Arc::new(api), ..server }
     }
 
@@ -87,12 +87,12 @@ fn the_requester_of_a_protected_run_cannot_have_an_announced_call_repeated() {
     run.assess(&[200, 300].map(amount), "ok");
     run.decide("fin", "approved");
     let in_new = restored(&run, &new);
-    run.make(&run.claim("pay"), 1, "done", "");
+    run.execute(&run.claim("pay"), 1, "done", "");
 
     assert_has(&in_new.stopped_at(&in_new.claim("pay"), 1), UNKNOWN);
     assert_has(&in_new.allow_as(&requester()), "its process is protected");
     settle(&in_new, "olga", 1, CallAnswer::Skip).unwrap();
-    in_new.make(&in_new.claim("pay"), 2, "done", "");
+    in_new.execute(&in_new.claim("pay"), 2, "done", "");
     assert_eq!(in_new.states(), ["skipped", "done"]);
 }
 

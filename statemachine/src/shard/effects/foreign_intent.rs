@@ -6,7 +6,7 @@
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
 use quorate_proto::call_state::CallState;
-use quorate_proto::limits::Announcement;
+use quorate_proto::limits::IntentRecord;
 use quorate_proto::question::Question;
 use quorate_proto::views::RecordedRule;
 use quorate_views::Raw;
@@ -21,7 +21,7 @@ use crate::store::Fatal;
 /// The last object with one name that another cluster has created.
 #[derive(Clone, Debug)]
 pub struct ForeignObject {
-    pub announcement: Announcement,
+    pub intent_record: IntentRecord,
     /// When the object was created, or `None` if its content is not readable.
     pub at: Option<Timestamp>,
 }
@@ -30,7 +30,7 @@ pub struct ForeignObject {
 #[derive(Debug)]
 pub(crate) struct ForeignCall {
     pub(crate) at: Option<Timestamp>,
-    pub(crate) objects: Vec<Announcement>,
+    pub(crate) objects: Vec<IntentRecord>,
 }
 
 impl ForeignCall {
@@ -38,12 +38,12 @@ impl ForeignCall {
     pub(crate) fn new(own: ForeignObject, values: impl IntoIterator<Item = ForeignObject>) -> Self {
         let at = own.at;
         let values = values.into_iter().filter(|value| at.is_some() && value.at == at);
-        Self { at, objects: values.chain([own]).map(|object| object.announcement).collect() }
+        Self { at, objects: values.chain([own]).map(|object| object.intent_record).collect() }
     }
 
     /// The run has a call that stands for these objects, and that only a person can free. So they need no question of their own.
     pub(crate) fn accept(self, change: &mut Change) -> Result<(), Fatal> {
-        let waiver = |Announcement { name, number }| Waiver::Announcement { name, number };
+        let waiver = |IntentRecord { name, number }| Waiver::IntentRecord { name, number };
         waivers::store(change, self.objects.into_iter().map(waiver).collect(), &[])
     }
 
@@ -52,7 +52,7 @@ impl ForeignCall {
         let at = self.at.map_or(change.at, |at| at.min(change.at));
         let rule = new.rule.get_or_insert_default();
         remove_later_approvals(Facts::of(change), rule, at)?;
-        rule.announced_at = Raw::new(at.to_string());
+        rule.foreign_intent_at = Raw::new(at.to_string());
         SERVER.clone_into(&mut new.row.by);
         new.row.is_of_claim = false;
         // The other cluster may have used another idempotency key.
@@ -86,22 +86,22 @@ pub(crate) fn is_given_after(facts: Facts<'_>, approval: StepIndex, at: Timestam
 
 /// When another cluster has announced the call with this recorded rule.
 pub(crate) fn time(rule: &RecordedRule) -> Option<Timestamp> {
-    Timestamp::parse(rule.announced_at.as_str()?)
+    Timestamp::parse(rule.foreign_intent_at.as_str()?)
 }
 
 /// The question about the first such call that no person has settled.
 pub(crate) fn open_question(calls: &Calls) -> Option<Question> {
-    let (call, row) = calls.numbered().find(|(_, row)| row.is_announced() && row.state() == CallState::Unknown)?;
+    let (call, row) = calls.numbered().find(|(_, row)| row.is_foreign_intent() && row.state() == CallState::Unknown)?;
     Some(Question::UnknownCall { call, tool: row.tool.clone() })
 }
 
 impl CallRow {
-    pub(crate) fn is_announced(&self) -> bool {
+    pub(crate) fn is_foreign_intent(&self) -> bool {
         self.by == SERVER
     }
 
     /// A cluster also announces a call that a limit then stops. If that took room, its next try would pass the limit as a repeat.
     pub(crate) fn counts_for_limits(&self) -> bool {
-        self.counts() && (!self.is_announced() || self.state().is_done())
+        self.counts() && (!self.is_foreign_intent() || self.state().is_done())
     }
 }

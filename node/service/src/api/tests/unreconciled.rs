@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use futures_util::TryStreamExt as _;
-use quorate_model::admin::UnsettledQuery;
+use quorate_model::admin::UnreconciledQuery;
 use quorate_proto::FeatureLevels;
 use quorate_proto::catalog::ChangeId;
-use quorate_proto::shard::{Action, ShardCommand};
-use quorate_proto::tools::{CallAnswer, Settlement};
+use quorate_proto::shard::{ShardCommand, WriteAction};
+use quorate_proto::tools::{CallAnswer, Reconciliation};
 use quorate_proto::{Command, Entry, GroupId, Outcome, Reply, RunId};
 use quorate_raft::groups::{GroupState, Groups, Shards, Unavailable, async_trait};
 use quorate_raft::memory::MemoryGroups;
@@ -38,13 +38,13 @@ fn change_id<G: TestGroups>(refund: &Refund<'_, G>) -> ChangeId {
     ChangeId { request: [refund.next_request(); 16], body: [79; 16] }
 }
 
-fn act<G: TestGroups>(refund: &Refund<'_, G>, action: Action) {
+fn act<G: TestGroups>(refund: &Refund<'_, G>, action: WriteAction) {
     wait(refund.server.api.repair_run(&caller("olga"), change_id(refund), id(refund), action)).unwrap();
 }
 
 fn settle<G: TestGroups>(refund: &Refund<'_, G>, number: u32, answer: CallAnswer) {
-    let settlement = Box::new(Settlement { answer, note: "REF-7".to_owned() });
-    act(refund, Action::SettleCall { run: id(refund), step: "pay".to_owned(), number, settlement });
+    let reconciliation = Box::new(Reconciliation { answer, note: "REF-7".to_owned() });
+    act(refund, WriteAction::ReconcileCall { run: id(refund), step: "pay".to_owned(), number, reconciliation });
 }
 
 fn cancel<G: TestGroups>(server: &TestServer<G>, run: &str) {
@@ -56,10 +56,10 @@ fn listed<G: TestGroups>(server: &TestServer<G>, who: &str) -> Vec<String> {
     for shard in server.groups.shards().groups() {
         verify(&wait(server.groups.state(shard)).unwrap()).unwrap();
     }
-    let mut query = UnsettledQuery { limit: Some(2), ..UnsettledQuery::default() };
+    let mut query = UnreconciledQuery { limit: Some(2), ..UnreconciledQuery::default() };
     let mut runs = Vec::new();
     loop {
-        let (steps, next) = wait(server.api.unsettled_calls(&caller(who), &query)).unwrap();
+        let (steps, next) = wait(server.api.unreconciled_calls(&caller(who), &query)).unwrap();
         runs.extend(steps.into_iter().flat_map(|step| step.calls).map(|call| call.run));
         if next.is_none() {
             return runs;
@@ -98,11 +98,11 @@ fn the_call_of_a_cancelled_run_waits_for_a_person_and_keeps_its_run() {
     assert_eq!(wait(server.api.stuck_steps(&caller("kim"))).unwrap()[0].cause, "unsettled_call");
     let mut backlogs = Backlogs::default();
     backlogs.add_shard(&store).unwrap();
-    assert_eq!(backlogs.by_process.values().map(|backlog| backlog.unsettled_calls).sum::<u64>(), 1);
+    assert_eq!(backlogs.by_process.values().map(|backlog| backlog.unreconciled_calls).sum::<u64>(), 1);
 
     let run = id(&refund);
-    act(&refund, Action::Hold { run, reason: "r".to_owned() });
-    act(&refund, Action::Release { run, reason: "r".to_owned() });
+    act(&refund, WriteAction::Hold { run, reason: "r".to_owned() });
+    act(&refund, WriteAction::Release { run, reason: "r".to_owned() });
     let waiting = retention::processes_with_ended_runs(&server.groups.store(shard(&refund))).unwrap();
     assert_eq!(waiting, [], "it would take the place of runs that can be deleted");
     let retention = on_node(&server, 1, keep_for(1));
@@ -118,7 +118,7 @@ fn the_call_of_a_cancelled_run_waits_for_a_person_and_keeps_its_run() {
     settle(&refund, 1, CallAnswer::Happened);
     assert_eq!(listed(&server, "kim"), [""; 0]);
     clean(&server, &retention);
-    let is_left = |key: &Key| matches!(key, Key::Head { .. } | Key::UnsettledCall { .. } | Key::Ended { .. });
+    let is_left = |key: &Key| matches!(key, Key::Head { .. } | Key::UnreconciledCall { .. } | Key::Ended { .. });
     assert!(!rows(&server).iter().any(|(key, _)| is_left(key)));
 }
 
@@ -133,7 +133,7 @@ fn a_late_outcome_settles_the_call_of_an_ended_run() {
     refund.end(&claim, 1, "done");
     assert_eq!(listed(&server, "olga"), [""; 0]);
 
-    let (key, value) = before.scan(Tag::UnsettledCall.all(), false, 1).unwrap().remove(0);
+    let (key, value) = before.scan(Tag::UnreconciledCall.all(), false, 1).unwrap().remove(0);
     let mut after = server.groups.store(shard(&refund));
     before.delete(key.clone());
     after.put(key, value);

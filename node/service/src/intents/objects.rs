@@ -1,15 +1,15 @@
-//! The announcements in one store. `calls/3f/3f….0` is the first object of the call `3f…`.
+//! The intent records in one store. `calls/3f/3f….0` is the first object of the call `3f…`.
 
 use agentprocess::time::Timestamp;
 use anyhow::bail;
 use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode};
 use quorate_env::object_storage::{promptly, read_small};
-use quorate_proto::limits::Announcement;
+use quorate_proto::limits::IntentRecord;
 use serde::{Deserialize, Serialize};
 
 pub const FOLDER: &str = "calls";
-/// Maximum number of announcements of one call. Each after the first stands for a restore and a person's answer.
+/// Maximum number of intent records of one call. Each after the first stands for a restore and a person's answer.
 const OBJECTS_MAX: u32 = 100;
 
 #[derive(Serialize, Deserialize)]
@@ -20,7 +20,7 @@ struct Content {
 
 /// An object in a store. One that is damaged has no time and no cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AnnouncementObject {
+pub struct IntentObject {
     pub number: u32,
     pub at: Option<Timestamp>,
     pub cluster: Option<String>,
@@ -35,13 +35,13 @@ pub(super) fn folder(name: &str) -> Path {
     format!("{FOLDER}/{}/{name}", name.get(..2).unwrap_or_default()).into()
 }
 
-pub async fn find(store: &dyn ObjectStore, wanted: &Announcement) -> anyhow::Result<Vec<AnnouncementObject>> {
+pub async fn find(store: &dyn ObjectStore, wanted: &IntentRecord) -> anyhow::Result<Vec<IntentObject>> {
     let mut found = Vec::new();
     for number in wanted.number..wanted.number.saturating_add(OBJECTS_MAX) {
         let Some(bytes) = read_small(store, &path(&wanted.name, number)).await? else { return Ok(found) };
         let content = serde_json::from_slice::<Content>(&bytes).ok();
         let at = content.as_ref().and_then(|content| Timestamp::parse(&content.at));
-        found.push(AnnouncementObject { number, at, cluster: content.map(|content| content.cluster) });
+        found.push(IntentObject { number, at, cluster: content.map(|content| content.cluster) });
     }
     bail!("{} has more than {OBJECTS_MAX} objects", wanted.name)
 }
@@ -49,11 +49,11 @@ pub async fn find(store: &dyn ObjectStore, wanted: &Announcement) -> anyhow::Res
 /// Returns the objects that were there instead. A new call takes one request.
 pub(super) async fn create(
     store: &dyn ObjectStore,
-    wanted: &Announcement,
+    wanted: &IntentRecord,
     cluster: &str,
     at: Timestamp,
     mode: PutMode,
-) -> anyhow::Result<Vec<AnnouncementObject>> {
+) -> anyhow::Result<Vec<IntentObject>> {
     let content = serde_json::to_vec(&Content { cluster: cluster.to_owned(), at: at.to_string() })?;
     let path = path(&wanted.name, wanted.number);
     match promptly(store.put_opts(&path, content.into(), mode.into())).await {

@@ -1,5 +1,5 @@
 //! Finds the actions of open runs that another cluster has announced, and records them as [calls of unknown
-//! outcome](crate::shard::effects::announced).
+//! outcome](crate::shard::effects::foreign_intent).
 //!
 //! A restore asks which objects are [`wanted`], looks them up in the stores, and lets the shard [`record`] those that exist.
 
@@ -8,14 +8,14 @@ use std::collections::BTreeMap;
 use agentprocess::StepIndex;
 use agentprocess::time::Timestamp;
 use quorate_proto::call_state::CallState;
-use quorate_proto::limits::Announcement;
+use quorate_proto::limits::IntentRecord;
 use quorate_proto::question::Question;
 use quorate_proto::{RunId, codec};
 
 use super::is_with_agents;
-use crate::shard::effects::announced::ForeignCall;
-pub use crate::shard::effects::announced::ForeignObject;
 use crate::shard::effects::effect::{CountedCall, Effect, EffectState};
+use crate::shard::effects::foreign_intent::ForeignCall;
+pub use crate::shard::effects::foreign_intent::ForeignObject;
 pub use crate::shard::effects::intents::CallObjects;
 use crate::shard::effects::ledger::Ledger;
 use crate::shard::effects::new_call::NewCall;
@@ -98,7 +98,7 @@ fn open<'a>(store: &'a dyn Read, definitions: &Definitions, run: RunId) -> Resul
 
 /// Each call gets a journal row of its own.
 fn record_run(store: &mut dyn Store, definitions: &Definitions, run: RunId, found: &FoundObjects) -> Result<(), Fatal> {
-    let find = |wanted: &Announcement| found.get(&wanted.name).cloned();
+    let find = |wanted: &IntentRecord| found.get(&wanted.name).cloned();
     let numbers = fixed_actions(&open(store, definitions, run)?)?;
     let mut previous_time = None;
     for number in numbers {

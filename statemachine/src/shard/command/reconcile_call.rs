@@ -3,12 +3,12 @@
 use agentprocess::StepIndex;
 use quorate_proto::call_state::CallNews;
 use quorate_proto::question::{Answer, Question};
-use quorate_proto::tools::{CallAnswer, Settled, Settlement};
+use quorate_proto::tools::{CallAnswer, Reconciled, Reconciliation};
 use quorate_proto::{Code, Refusal, Reply, RunId};
 
 use super::return_step::{self, Calling};
 use super::tool_calls::no_such_call;
-use super::{Call, CommandResult};
+use super::{CommandResult, WriteCall};
 use crate::replay;
 use crate::shard::actions::skip;
 use crate::shard::catch_up::catch_up;
@@ -24,10 +24,16 @@ use crate::shard::run::change::Change;
 use crate::shard::run::event::ToolEvent;
 use crate::shard::run::facts::Facts;
 use crate::shard::steps::claimable::step_not_found;
-use crate::shard::tools::unsettled;
+use crate::shard::tools::unreconciled;
 use crate::store::Fatal;
 
-pub(super) fn execute(call: &Call, run: RunId, step: &str, number: u32, settlement: &Settlement) -> CommandResult {
+pub(super) fn execute(
+    call: &WriteCall,
+    run: RunId,
+    step: &str,
+    number: u32,
+    reconciliation: &Reconciliation,
+) -> CommandResult {
     let head = call.find(run)?.ok_or_else(refuse::run_not_found)?;
     call.check_request()?;
     let mut change = Change::open(call.store, call.definitions, head, call.at)?;
@@ -41,43 +47,44 @@ pub(super) fn execute(call: &Call, run: RunId, step: &str, number: u32, settleme
     if !has_details {
         return Err(Refusal::new(Code::Retry, "The upgrade has not reached this run yet. Try again.").into());
     }
-    unsettled::check_answer(&change.head, row, settlement.answer)?;
-    let permit = respondent.permit(settlement.answer.into())?;
+    unreconciled::check_answer(&change.head, row, reconciliation.answer)?;
+    let permit = respondent.permit(reconciliation.answer.into())?;
     let needs_second_person = permit.needs_second_person;
 
     let (tool, revision) = (row.tool.clone(), change.head.revision + 1);
-    let skipped = row.details.action.filter(|_| settlement.answer == CallAnswer::Skip);
+    let skipped = row.details.action.filter(|_| reconciliation.answer == CallAnswer::Skip);
     if let Some(action) = skipped {
         skip::mark(&mut change, action)?;
     }
     if needs_second_person {
         row.details.asked_by = call.caller().own_names().map(str::to_owned).collect();
-    } else if settlement.answer == CallAnswer::Happened {
+    } else if reconciliation.answer == CallAnswer::Happened {
         late::learn(&mut change, step, row, CallNews::Happened)?;
     } else {
         free_effect(&mut calls, number, revision);
     }
-    let settled = ToolEvent::Settled { number, tool, settlement: settlement.clone(), needs_second_person };
-    change.emit(event(calls.position, settled))?;
-    permit.record(&mut change, &settlement.note)?;
+    let reconciled =
+        ToolEvent::Reconciled { number, tool, reconciliation: reconciliation.clone(), needs_second_person };
+    change.emit(event(calls.position, reconciled))?;
+    permit.record(&mut change, &reconciliation.note)?;
     calls.store(&mut change);
 
     if needs_second_person {
-        return call.finish(change, Reply::CallSettled(Settled::NeedsSecondPerson));
+        return call.finish(change, Reply::CallReconciled(Reconciled::NeedsSecondPerson));
     }
     let needs_outcome =
         skipped.map_or(Ok(false), |action| Ledger::of(Facts::of(&change))?.would_end_undone(step, action))?;
     if needs_outcome || !waits_only_for_calls(&change, &calls)? {
-        return call.finish(change, Reply::CallSettled(Settled::Recorded));
+        return call.finish(change, Reply::CallReconciled(Reconciled::Recorded));
     }
-    let note = note_for_agent(number, settlement.answer);
+    let note = note_for_agent(number, reconciliation.answer);
     return_step::execute(&mut change, permit, step, &call.caller().id, note, Calling::Continued)?;
     catch_up(&mut change)?;
-    call.finish(change, Reply::CallSettled(Settled::Resumed))
+    call.finish(change, Reply::CallReconciled(Reconciled::Resumed))
 }
 
 /// Lets a call no longer count, whatever its outcome. The step stays where it is.
-pub(super) fn free(call: &Call, run: RunId, step: &str, number: u32, reason: &str) -> CommandResult {
+pub(super) fn free(call: &WriteCall, run: RunId, step: &str, number: u32, reason: &str) -> CommandResult {
     let mut change = call.open(run)?;
     let (mut calls, pending) = open(&change, step, number)?;
     let respondent = Respondent::new(&change, call.rules(&change.head.process)?, &pending, call.caller())?;
@@ -88,13 +95,13 @@ pub(super) fn free(call: &Call, run: RunId, step: &str, number: u32, reason: &st
         return Err(refuse::conflict("already_freed", "This call is freed already.").into());
     }
     if row.state().is_done() && row.details.action.is_some() {
-        return Err(unsettled::no_second_effect().into());
+        return Err(unreconciled::no_second_effect().into());
     }
     let tool = row.tool.clone();
     let freed = if permit.needs_second_person {
         row.details.asked_by = call.caller().own_names().map(str::to_owned).collect();
-        let settlement = Settlement { answer: CallAnswer::Again, note: reason.to_owned() };
-        ToolEvent::Settled { number, tool, settlement, needs_second_person: true }
+        let reconciliation = Reconciliation { answer: CallAnswer::Again, note: reason.to_owned() };
+        ToolEvent::Reconciled { number, tool, reconciliation, needs_second_person: true }
     } else {
         free_effect(&mut calls, number, change.head.revision + 1);
         ToolEvent::Freed { number, tool, reason: reason.to_owned() }
@@ -103,7 +110,7 @@ pub(super) fn free(call: &Call, run: RunId, step: &str, number: u32, reason: &st
     permit.record(&mut change, reason)?;
     calls.store(&mut change);
     if permit.needs_second_person {
-        return call.finish(change, Reply::CallSettled(Settled::NeedsSecondPerson));
+        return call.finish(change, Reply::CallReconciled(Reconciled::NeedsSecondPerson));
     }
     call.catch_up_and_finish(change)
 }
@@ -147,12 +154,12 @@ fn waits_only_for_calls(change: &Change, calls: &Calls) -> Result<bool, Fatal> {
     if !calls.is_past {
         let is_about_calls =
             matches!(question, None | Some(Question::UnknownCall { .. } | Question::FailedAction { .. }));
-        return Ok(is_about_calls && unsettled::numbers(calls, step).is_empty());
+        return Ok(is_about_calls && unreconciled::numbers(calls, step).is_empty());
     }
     // A rework can put a failed action behind a new one. The question is then about a past call.
     let is_asked = matches!(question, Some(Question::FailedAction { call, .. }) if calls.get(call).is_some());
     let latest = Calls::in_change(change, calls.position as StepIndex)?;
-    let is_last_obstacle = [calls, &latest].into_iter().all(|calls| unsettled::numbers(calls, step).is_empty());
+    let is_last_obstacle = [calls, &latest].into_iter().all(|calls| unreconciled::numbers(calls, step).is_empty());
     Ok(is_asked && is_last_obstacle && replay::RETURN_AFTER_FAILED_ACTION.applies(change.store)?)
 }
 

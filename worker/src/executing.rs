@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_views::claim::ClaimedStep;
 
-use crate::answer::{Answer, Failure};
+use crate::answer::{Failure, StepResult};
 use crate::child::Children;
 use crate::log::shorten;
 use crate::task::Task;
@@ -28,13 +28,13 @@ pub async fn missing_tool(
 }
 
 /// Makes all open actions with MCP tools. If it lacks one, it makes none, and returns that tool.
-pub async fn make_all(caller: &Caller<'_>, children: &Children) -> Result<Option<String>, Failure> {
+pub async fn execute_all(caller: &Caller<'_>, children: &Children) -> Result<Option<String>, Failure> {
     let mut connections = Connections::new(caller.toolbox);
     if let Some(tool) = missing_tool(&mut connections, caller, children).await? {
         return Ok(Some(tool));
     }
     for open in caller.open_actions() {
-        if !connections.make(&open, caller, children).await? {
+        if !connections.execute(&open, caller, children).await? {
             return Ok(Some(open.tool));
         }
     }
@@ -51,7 +51,7 @@ pub fn needs_agent(task: &Task) -> bool {
 }
 
 /// `actions` are those of the step, after the last one is finished.
-pub fn answer(task: &Task, actions: &[ListedAction]) -> Answer {
+pub fn answer(task: &Task, actions: &[ListedAction]) -> StepResult {
     let mut sentences = Vec::new();
     for (state, verb) in [("done", "Made"), ("skipped", "Skipped")] {
         let mut counts = BTreeMap::<_, u32>::new();
@@ -61,7 +61,7 @@ pub fn answer(task: &Task, actions: &[ListedAction]) -> Answer {
         let tools: Vec<_> = counts.iter().map(|(tool, count)| format!("{tool} ({count}×)")).collect();
         sentences.extend((!tools.is_empty()).then(|| format!("{verb} {}.", tools.join(", "))));
     }
-    Answer::with_summary(match sentences.join(" ") {
+    StepResult::with_summary(match sentences.join(" ") {
         _ if task.is_test() => "This is a test run, so no action was made.".to_owned(),
         summary if summary.is_empty() => "There was no action to make.".to_owned(),
         summary => shorten(&summary, SUMMARY_CHARS),

@@ -6,7 +6,7 @@ use agentprocess::time::Timestamp;
 use futures_util::future::try_join_all;
 use object_store::ObjectStore;
 use quorate_env::object_storage::promptly;
-use quorate_proto::limits::Announcement;
+use quorate_proto::limits::IntentRecord;
 use quorate_proto::question::EarlierEffects;
 
 use super::objects;
@@ -14,8 +14,8 @@ use super::objects;
 /// Twice the actions of a run. If a step has more calls, the run cannot explain all of these either.
 const CALLS_MAX: usize = 2000;
 
-pub(super) fn object(step: &str, call: &str, cluster: &str) -> Announcement {
-    Announcement::in_step(step, &format!("{call}-{cluster}"))
+pub(super) fn object(step: &str, call: &str, cluster: &str) -> IntentRecord {
+    IntentRecord::in_step(step, &format!("{call}-{cluster}"))
 }
 
 /// The names of the calls that other clusters have listed under the step. The first few have their time.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_model::admin::{RecordedCall, UnsettledQuery};
+use quorate_model::admin::{RecordedCall, UnreconciledQuery};
 use quorate_proto::tools::CallOutcome;
 use quorate_statemachine::shard::head::{StepHead, StepState};
 
@@ -44,8 +44,9 @@ pub async fn listed() -> Result<Vec<RecordedCall>, String> {
         let node = dice().any(&world().nodes()).ok_or("no node is running")?;
         let operator =
             node.operations.server_operator(&Arc::new(caller(OPERATOR))).map_err(|refusal| refusal.message)?;
-        let query = UnsettledQuery { process: None, cursor, limit: Some(PAGE) };
-        let page = node.ask(|node| async move { node.operations.unsettled_calls(&operator.inspector(), &query).await });
+        let query = UnreconciledQuery { process: None, cursor, limit: Some(PAGE) };
+        let page =
+            node.ask(|node| async move { node.operations.unreconciled_calls(&operator.inspector(), &query).await });
         let page = page.await?.map_err(|error| format!("{error:?}"))?;
         calls.extend(page.items);
         cursor = page.next;

@@ -6,14 +6,14 @@ use quorate_env::object_storage::OpenStore;
 use quorate_raft::blocker::BlockReason;
 use quorate_raft::groups::async_trait;
 
-use super::{AnnouncementStore, AnnouncementStores, Announcer, CallStores};
+use super::{CallStores, IntentStore, IntentStores, IntentWriter};
 
 struct OneStore {
     open_store: OpenStore,
     url: String,
 }
 
-impl Announcer {
+impl IntentWriter {
     pub(crate) fn new(open_store: OpenStore, url: String, cluster: String) -> Self {
         Self::with_stores(Arc::new(OneStore { open_store, url }), cluster)
     }
@@ -25,10 +25,10 @@ impl CallStores for OneStore {
         true
     }
 
-    async fn places(&self) -> Result<AnnouncementStores, BlockReason> {
+    async fn places(&self) -> Result<IntentStores, BlockReason> {
         let store = (self.open_store)(self.url.clone()).await.map_err(|_| BlockReason::StoreFails)?;
-        let place = || AnnouncementStore { url: self.url.clone(), store: Arc::clone(&store), is_waived: false };
-        Ok(AnnouncementStores { own: Some(place()), searched: vec![place()] })
+        let place = || IntentStore { url: self.url.clone(), store: Arc::clone(&store), is_waived: false };
+        Ok(IntentStores { own: Some(place()), searched: vec![place()] })
     }
 
     async fn confirm(&self) -> Result<(), BlockReason> {

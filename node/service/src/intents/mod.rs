@@ -20,22 +20,22 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
-use quorate_proto::limits::{Announcement, Obstacle};
+use quorate_proto::limits::{IntentRecord, Obstacle};
 use quorate_raft::blocker::BlockReason;
 use quorate_raft::groups::async_trait;
 use tokio::time::timeout;
 
-/// Time limit of an announcement, enough for five requests in a row to a slow store. Workers wait 30 seconds for their answer.
-const ANNOUNCE_TIME: Duration = Duration::from_secs(16);
+/// Time limit of an intent record, enough for five requests in a row to a slow store. Workers wait 30 seconds for their answer.
+const INTENT_TIME: Duration = Duration::from_secs(16);
 
-pub struct AnnouncementStore {
+pub struct IntentStore {
     pub url: String,
     pub store: Arc<dyn ObjectStore>,
     /// Whether the store is waived, so that its failure does not stop the call.
     pub is_waived: bool,
 }
 
-impl AnnouncementStore {
+impl IntentStore {
     /// A waived store may lack create-only writes.
     fn mode(&self) -> PutMode {
         if self.is_waived { PutMode::Overwrite } else { PutMode::Create }
@@ -43,19 +43,19 @@ impl AnnouncementStore {
 }
 
 #[derive(Default)]
-pub struct AnnouncementStores {
+pub struct IntentStores {
     /// The cluster's own store, which gets the new objects.
-    pub own: Option<AnnouncementStore>,
+    pub own: Option<IntentStore>,
     /// Are read first, since they can have objects of other clusters.
-    pub searched: Vec<AnnouncementStore>,
+    pub searched: Vec<IntentStore>,
 }
 
 /// The stores of a cluster's history, and its right to use them.
 #[async_trait]
 pub trait CallStores: Send + Sync {
     fn exist(&self) -> bool;
-    async fn places(&self) -> Result<AnnouncementStores, BlockReason>;
-    /// After the announcement: checks that no store has lost its objects, and that the cluster has no successor.
+    async fn places(&self) -> Result<IntentStores, BlockReason>;
+    /// After the intent record: checks that no store has lost its objects, and that the cluster has no successor.
     async fn confirm(&self) -> Result<(), BlockReason>;
     /// Puts a failure into the status. Without a URL, it is not known which store is too slow.
     fn report(&self, url: Option<&str>, error: anyhow::Error) -> BlockReason;
@@ -65,40 +65,40 @@ pub trait CallStores: Send + Sync {
 
 /// Announces tool calls in the backup stores. Clones share the metrics.
 #[derive(Clone)]
-pub struct Announcer {
+pub struct IntentWriter {
     pub(crate) stores: Arc<dyn CallStores>,
     cluster: String,
     outcomes: Family<[(&'static str, &'static str); 1], Counter>,
 }
 
-impl Announcer {
+impl IntentWriter {
     pub fn with_stores(stores: Arc<dyn CallStores>, cluster: String) -> Self {
-        let announcer = Self { stores, cluster, outcomes: Family::default() };
+        let intent_writer = Self { stores, cluster, outcomes: Family::default() };
         // All series exist from the start, so that Prometheus sees their first increase.
         for outcome in ["own", "foreign", "failed"] {
-            announcer.count(outcome, 0);
+            intent_writer.count(outcome, 0);
         }
-        announcer
+        intent_writer
     }
 
-    fn count(&self, outcome: &'static str, announcements: usize) {
-        self.outcomes.get_or_create(&[("outcome", outcome)]).inc_by(announcements as u64);
+    fn count(&self, outcome: &'static str, intent_records: usize) {
+        self.outcomes.get_or_create(&[("outcome", outcome)]).inc_by(intent_records as u64);
     }
 
-    /// Takes all announcements of one call, and returns those of other clusters.
-    pub(crate) async fn announce(&self, wanted: &[Announcement], at: Timestamp) -> Result<Vec<Obstacle>, BlockReason> {
+    /// Takes all intent records of one call, and returns those of other clusters.
+    pub(crate) async fn record(&self, wanted: &[IntentRecord], at: Timestamp) -> Result<Vec<Obstacle>, BlockReason> {
         if wanted.is_empty() {
             return Ok(Vec::new());
         }
-        let late = |_| Err(self.stores.report(None, anyhow::anyhow!("no intent record within {ANNOUNCE_TIME:?}")));
-        let result = timeout(ANNOUNCE_TIME, self.announce_all(wanted, at)).await.unwrap_or_else(late);
+        let late = |_| Err(self.stores.report(None, anyhow::anyhow!("no intent record within {INTENT_TIME:?}")));
+        let result = timeout(INTENT_TIME, self.record_all(wanted, at)).await.unwrap_or_else(late);
         let counted: Vec<_> = wanted.iter().filter(|wanted| wanted.step_and_call().is_none()).collect();
         match &result {
             Ok(foreign) => {
-                let is_foreign = |wanted: &&&Announcement| {
+                let is_foreign = |wanted: &&&IntentRecord| {
                     foreign
                         .iter()
-                        .any(|found| matches!(found, Obstacle::Announced(found, _) if found.name == wanted.name))
+                        .any(|found| matches!(found, Obstacle::ForeignIntent(found, _) if found.name == wanted.name))
                 };
                 let foreign = counted.iter().filter(is_foreign).count();
                 self.count("foreign", foreign);
@@ -109,22 +109,22 @@ impl Announcer {
         result
     }
 
-    async fn announce_all(&self, wanted: &[Announcement], at: Timestamp) -> Result<Vec<Obstacle>, BlockReason> {
+    async fn record_all(&self, wanted: &[IntentRecord], at: Timestamp) -> Result<Vec<Obstacle>, BlockReason> {
         let places = self.stores.places().await?;
-        let each: Vec<_> = wanted.iter().map(|wanted| self.announce_one(&places, wanted, at)).collect();
+        let each: Vec<_> = wanted.iter().map(|wanted| self.record_one(&places, wanted, at)).collect();
         let foreign = try_join_all(each).await?;
         self.stores.confirm().await?;
         Ok(foreign.into_iter().flatten().collect())
     }
 
-    async fn announce_one(
+    async fn record_one(
         &self,
-        places: &AnnouncementStores,
-        wanted: &Announcement,
+        places: &IntentStores,
+        wanted: &IntentRecord,
         at: Timestamp,
     ) -> Result<Vec<Obstacle>, BlockReason> {
         if let Some((step, call)) = wanted.step_and_call() {
-            return self.announce_in_step(places, step, call, at).await;
+            return self.record_in_step(places, step, call, at).await;
         }
         let searches: Vec<_> =
             places.searched.iter().map(|place| self.ask(place, objects::find(&*place.store, wanted))).collect();
@@ -135,14 +135,14 @@ impl Announcer {
         found.retain(|object| object.cluster.as_ref() != Some(&self.cluster));
         let last = found.into_iter().max_by_key(|object| object.number);
         Ok(Vec::from_iter(
-            last.map(|last| Obstacle::Announced(Announcement { number: last.number, ..wanted.clone() }, last.at)),
+            last.map(|last| Obstacle::ForeignIntent(IntentRecord { number: last.number, ..wanted.clone() }, last.at)),
         ))
     }
 
     /// Returns the calls that other clusters have listed under the same step. A cluster without relatives searches no store.
-    async fn announce_in_step(
+    async fn record_in_step(
         &self,
-        places: &AnnouncementStores,
+        places: &IntentStores,
         step: &str,
         call: &str,
         at: Timestamp,
@@ -156,12 +156,15 @@ impl Announcer {
         let searches: Vec<_> = places.searched.iter().map(search).collect();
         let (_, found) = try_join(listed, try_join_all(searches)).await?;
         let calls: BTreeMap<_, _> = found.into_iter().flatten().collect();
-        Ok(calls.into_iter().map(|(call, at)| Obstacle::Announced(Announcement::in_step(step, &call), at)).collect())
+        Ok(calls
+            .into_iter()
+            .map(|(call, at)| Obstacle::ForeignIntent(IntentRecord::in_step(step, &call), at))
+            .collect())
     }
 
     async fn ask<T>(
         &self,
-        place: &AnnouncementStore,
+        place: &IntentStore,
         request: impl Future<Output = anyhow::Result<Vec<T>>>,
     ) -> Result<Vec<T>, BlockReason> {
         request.await.or_else(|error| {
@@ -171,13 +174,13 @@ impl Announcer {
     }
 }
 
-impl std::fmt::Debug for Announcer {
+impl std::fmt::Debug for IntentWriter {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Announcer").finish_non_exhaustive()
+        f.debug_struct("IntentWriter").finish_non_exhaustive()
     }
 }
 
-impl Collector for Announcer {
+impl Collector for IntentWriter {
     fn encode(&self, mut encoder: DescriptorEncoder) -> Result<(), std::fmt::Error> {
         let help = "Intent records of calls in the backup's store, by their outcome";
         self.outcomes.encode(encoder.encode_descriptor("announcements", help, None, self.outcomes.metric_type())?)

@@ -1,4 +1,4 @@
-//! Settles the calls of unknown outcome that a statement has booked.
+//! Reconciles the calls of unknown outcome that a statement has booked.
 
 use std::collections::HashSet;
 use std::fs::OpenOptions;
@@ -6,8 +6,8 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 
 use anyhow::Context as _;
-use quorate_audit::reconcile::{ReconcileOptions, Report, Settlement, reconcile};
-use quorate_model::admin::{AuditQuery, CallAnswer, SettleCallRequest};
+use quorate_audit::reconcile::{ProvenCall, ReconcileOptions, Report, reconcile};
+use quorate_model::admin::{AuditQuery, CallAnswer, ReconcileCallRequest};
 use quorate_model::routes;
 use quorate_model::sentence::quantity;
 
@@ -17,7 +17,7 @@ use crate::audit::signed_file::open;
 use crate::client::Client;
 use crate::output::suggestion::suggest;
 use crate::runs::escalations::run_id;
-use crate::runs::settle::{Answer, SettleOptions, settle_several, unsettled};
+use crate::runs::reconcile::{AnswerOptions, CallDecision, reconcile_several, unreconciled};
 
 /// Runs `audit reconcile` with the server's current log and the default options, and prints the report.
 pub(crate) async fn compare_with_server(client: &Client, statements: &[PathBuf]) -> anyhow::Result<Report> {
@@ -39,24 +39,24 @@ pub(crate) async fn compare_with_server(client: &Client, statements: &[PathBuf])
 }
 
 /// Answers only about calls that still wait, since the log can be older than another person's answer.
-pub(crate) async fn settle(client: &Client, report: &Report, yes: bool) -> anyhow::Result<()> {
-    let waiting = unsettled(client, None).await?.items;
+pub(crate) async fn reconcile_calls(client: &Client, report: &Report, yes: bool) -> anyhow::Result<()> {
+    let waiting = unreconciled(client, None).await?.items;
     let ids: HashSet<_> = waiting.iter().map(|call| (&*call.run, &*call.step, u64::from(call.call))).collect();
     let mut answers = Vec::new();
-    for Settlement { call: id, note } in report.settlements() {
+    for ProvenCall { call: id, note } in report.reconciliations() {
         if ids.contains(&(&*id.run, &*id.step, id.call)) {
             let call = u32::try_from(id.call)?;
-            let request = SettleCallRequest {
+            let request = ReconcileCallRequest {
                 step: id.step.to_string(),
                 call,
                 answer: CallAnswer::Happened,
                 note: note.to_owned(),
                 dry_run: false,
             };
-            answers.push(Answer { run: run_id(&id.run)?, request });
+            answers.push(CallDecision { run: run_id(&id.run)?, request });
         }
     }
-    settle_several(client, &answers, &SettleOptions { dry_run: false, yes: yes || answers.is_empty() }).await?;
+    reconcile_several(client, &answers, &AnswerOptions { dry_run: false, yes: yes || answers.is_empty() }).await?;
     let left = waiting.len().saturating_sub(answers.len());
     if left > 0 {
         eprintln!("The statement does not decide {}: {}", quantity(left as u64, "call"), suggest("runs calls"));

@@ -20,7 +20,7 @@ use crate::shard::storage::keys::Key;
 use crate::store::{Fatal, Read};
 
 /// The kind of the notice to owners and operators.
-pub const UNSETTLED_CALL: &str = "unsettled_call";
+pub const UNRECONCILED_CALL: &str = "unsettled_call";
 
 /// The numbers of the step's calls that wait for a person.
 pub(crate) fn numbers(calls: &Calls, step: &StepHead) -> BTreeSet<u32> {
@@ -30,18 +30,20 @@ pub(crate) fn numbers(calls: &Calls, step: &StepHead) -> BTreeSet<u32> {
     let waits = |row: &CallRow| {
         match row.state() {
             _ if row.details.kind == CallKind::Read => return false,
-            CallState::Happened | CallState::Denied | CallState::WrittenOff | CallState::MadeByHand => return false,
-            CallState::Done | CallState::Failed | CallState::NotMade => {
+            CallState::Happened | CallState::Denied | CallState::WrittenOff | CallState::ExecutedByHand => {
+                return false;
+            }
+            CallState::Done | CallState::Failed | CallState::NotExecuted => {
                 let stops_actions = row.details.action.is_some() && row.counts() && !done.contains(&row.key_parts());
-                // If it was unsettled, the outcome came late. The step is still with people, and one answer moves it on.
-                return (row.details.is_unsettled || stops_actions) && step.item.is_some();
+                // If it was unreconciled, the outcome came late. The step is still with people, and one answer moves it on.
+                return (row.details.is_unreconciled || stops_actions) && step.item.is_some();
             }
             CallState::Unknown => {}
         }
         if row.details.was_decided {
             // With a rule it still counts, and so brings its step back to people.
             let is_in_the_way = row.details.kind == CallKind::WithRule && !done.contains(&row.key_parts());
-            return row.details.is_unsettled || (is_in_the_way && step.item.is_some());
+            return row.details.is_unreconciled || (is_in_the_way && step.item.is_some());
         }
         let is_left_to_a_repeat = row.is_repeatable && (is_with_agents || done.contains(&row.key_parts()));
         !row.is_running(step) && !is_left_to_a_repeat
@@ -55,13 +57,13 @@ pub(crate) fn update(change: &mut Change, calls: &mut Calls) -> Result<(), Fatal
     let waiting = numbers(calls, &change.head.steps[step]);
     let mut has_new = false;
     for (number, row) in (calls.offset + 1..).zip(&mut calls.rows) {
-        let is_unsettled = waiting.contains(&number);
-        if is_unsettled == row.details.is_unsettled {
+        let is_unreconciled = waiting.contains(&number);
+        if is_unreconciled == row.details.is_unreconciled {
             continue;
         }
-        row.details.is_unsettled = is_unsettled;
+        row.details.is_unreconciled = is_unreconciled;
         let key = key(&change.head, calls.position, number, row);
-        if is_unsettled {
+        if is_unreconciled {
             change.rows.put(&key, Vec::new());
             has_new = true;
         } else {
@@ -70,17 +72,17 @@ pub(crate) fn update(change: &mut Change, calls: &mut Calls) -> Result<(), Fatal
     }
     if has_new {
         let receivers = change.with_owners(Receivers::default().and_group(change.version()?.operators))?;
-        change.queue_notice_with(UNSETTLED_CALL, step, receivers, NoticeDetails::default());
+        change.queue_notice_with(UNRECONCILED_CALL, step, receivers, NoticeDetails::default());
     }
     Ok(())
 }
 
 fn key(head: &Head, position: u32, number: u32, row: &CallRow) -> Key {
     let place = WorkKey { since: row.details.at, run: head.run, position };
-    Key::UnsettledCall { org: head.org.clone(), process: head.process.clone(), place, number }
+    Key::UnreconciledCall { org: head.org.clone(), process: head.process.clone(), place, number }
 }
 
-/// Hides an ended run from retention while it has an unsettled call. `writes` must have its calls and its other index rows.
+/// Hides an ended run from retention while it has an unreconciled call. `writes` must have its calls and its other index rows.
 pub(crate) fn update_retention(store: &dyn Read, head: &Head, writes: &mut WriteBatch) -> Result<(), Fatal> {
     let mut has_details = false;
     let mut is_kept = false;
@@ -89,7 +91,7 @@ pub(crate) fn update_retention(store: &dyn Read, head: &Head, writes: &mut Write
             calls = Calls::decode(head.run, calls.position, Some(bytes))?;
         }
         has_details |= calls.has_details;
-        is_kept |= calls.rows.iter().any(|row| row.details.is_unsettled);
+        is_kept |= calls.rows.iter().any(|row| row.details.is_unreconciled);
     }
     if has_details && let Some(ended) = index::ended_key(head) {
         if is_kept {
@@ -113,13 +115,13 @@ pub(crate) fn calls_of_run(store: &dyn Read, head: &Head) -> Result<Vec<Calls>, 
 pub(crate) fn keys(store: &dyn Read, head: &Head) -> Result<Vec<Key>, Fatal> {
     let mut keys = Vec::new();
     for calls in calls_of_run(store, head)? {
-        let rows = calls.numbered().filter(|(_, row)| row.details.is_unsettled);
+        let rows = calls.numbered().filter(|(_, row)| row.details.is_unreconciled);
         keys.extend(rows.map(|(number, row)| key(head, calls.position, number, row)));
     }
     Ok(keys)
 }
 
-/// [`index::rows`] as the unsettled calls of the run change them.
+/// [`index::rows`] as the unreconciled calls of the run change them.
 pub fn index_rows(store: &dyn Read, head: &Head) -> Result<BTreeSet<Vec<u8>>, Fatal> {
     let mut rows = index::rows(head);
     let own = keys(store, head)?;
@@ -133,14 +135,14 @@ pub fn index_rows(store: &dyn Read, head: &Head) -> Result<BTreeSet<Vec<u8>>, Fa
 /// The outcome can have arrived, or another owner can have answered, while her page was open.
 pub(crate) fn check_answer(head: &Head, row: &CallRow, answer: CallAnswer) -> Result<(), Refusal> {
     let is_done = row.state().is_done();
-    let is_settled = match answer {
+    let is_reconciled = match answer {
         CallAnswer::Happened => {
-            matches!(row.state(), CallState::Happened | CallState::MadeByHand | CallState::WrittenOff)
+            matches!(row.state(), CallState::Happened | CallState::ExecutedByHand | CallState::WrittenOff)
         }
         CallAnswer::NotHappened | CallAnswer::Again | CallAnswer::Skip => row.is_freed(),
     };
     match answer {
-        _ if is_settled => Err(refuse::conflict("already_settled", "This call is settled already. See its run.")),
+        _ if is_reconciled => Err(refuse::conflict("already_settled", "This call is settled already. See its run.")),
         CallAnswer::Again if row.details.action.is_some() => Err(no_second_effect()),
         CallAnswer::Skip if row.details.action.is_none() || !row.counts() => Err(refuse::conflict(
             "no_action",
