@@ -87,7 +87,12 @@ impl<'a> History<'a> {
 
     /// The call that has started last.
     pub(super) async fn last(&self) -> Result<Option<ListedCall>, Refusal> {
-        Ok(self.page(None, Position::default(), 1).await?.calls.pop())
+        let mut page = self.page(None, Position::default(), 1).await?;
+        // An empty page with a position has stopped short of the next run.
+        if page.calls.is_empty() && page.next.is_some() {
+            return Err(retry("the search for an equal call has not ended"));
+        }
+        Ok(page.calls.pop())
     }
 
     /// All open calls, and the latest ones back to one that `is_enough`. The last in their order comes first.
@@ -148,8 +153,7 @@ impl<'a> History<'a> {
     async fn page(&self, state: Option<RunState>, from: Position<RunsKey>, size: usize) -> Result<Page, Refusal> {
         let filter = RunFilter { state, ..self.filter.clone() };
         let (items, next) = self.api.listed_runs(self.reader, &filter, from, page_of(size)).await?;
-        // An empty page with a position may have stopped short of a run.
-        if next.as_ref().is_some_and(|next| next.is_partial() || items.is_empty()) {
+        if next.as_ref().is_some_and(Position::is_partial) {
             return Err(retry("a shard does not answer"));
         }
         Ok(Page { calls: items.iter().map(ListedCall::new).collect(), next })
