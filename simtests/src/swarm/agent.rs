@@ -1,4 +1,4 @@
-//! The agents. They find their steps in the work list, as a worker does, and bring the bank only the calls that the cluster has allowed.
+//! The agents. They bring the bank only the calls that the cluster has allowed.
 
 use std::cell::Cell;
 
@@ -6,32 +6,24 @@ use futures_util::future::join;
 use serde_json::{Value, json};
 
 use super::bank::EntryKind;
+use super::claim::Claim;
 use super::features::Feature;
 use super::order::Order;
 use super::page::{limits_in, list};
-use super::policy::{ASSESS, CHOOSE, END, PROCESS};
-use super::way::{self, CallNumber, Route, TOOLS, Way};
+use super::policy::{ASSESS, CHOOSE, END};
+use super::way::{self, CallNumber, Route};
 use super::{Mood, Swarm, faults, requests};
 use crate::clients::call::Call;
-use crate::clients::payments::PAYER;
 use crate::clients::payments::claim::work;
 use crate::dice::dice;
-use crate::invariants::{backtests, budgets, consents, effects, progress};
+use crate::invariants::{budgets, consents, effects, progress};
 use crate::rare::{self, RareState};
 use crate::report;
 use crate::world::{sleep_ms, world};
 
-/// More than a seed has ready at one time.
-const LISTED_MAX: usize = 50;
-const SCHEMA: &str = "3f2a";
+pub const SCHEMA: &str = "3f2a";
 /// Proposals name the first.
-const DESTINATIONS: [&str; 3] = ["https://bank.example", "https://test.bank.example", "https://other.example"];
-
-struct Claim {
-    run: &'static str,
-    request: &'static Call,
-    view: &'static Value,
-}
+pub const DESTINATIONS: [&str; 3] = ["https://bank.example", "https://test.bank.example", "https://other.example"];
 
 /// What the bank does with an order, and what the agent learns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,43 +47,15 @@ pub struct LateAnswer {
     call: &'static Call,
 }
 
-impl Claim {
-    async fn take(run: &'static str, step: &str) -> Option<Self> {
-        is_listed(run).await.then_some(())?;
-        let request = Call::write(PAYER, "claim", json!({ "runId": run, "stepId": step }));
-        Some(Self { run, request, view: requests::call(request).await.ok()? })
-    }
-
-    /// Its request id starts with the id of the run, so it needs no other shard.
-    fn write(&self, tool: &'static str, mut arguments: Value) -> &'static Call {
-        arguments["token"] = self.view["token"].clone();
-        arguments["requestId"] = json!(format!("{}:request-{:x}", self.run, dice().roll()));
-        Call::write(PAYER, tool, arguments)
-    }
-
-    async fn send(&self, tool: &'static str, arguments: Value) -> Option<&'static Value> {
-        requests::call(self.write(tool, arguments)).await.ok()
-    }
-}
-
-pub async fn is_listed(run: &str) -> bool {
-    let work = requests::call(Call::read(PAYER, "get_work", json!({ "process": PROCESS, "limit": LISTED_MAX }))).await;
-    work.is_ok_and(|work| list(&work["items"]).iter().any(|item| item["runId"] == run))
-}
-
 impl Swarm {
     /// Returns whether an agent has got the step.
     pub async fn work(&mut self, case: usize, run: &'static str, step: &str) -> bool {
         let Some(claim) = Claim::take(run, step).await else { return false };
         match way::name_of(step) {
             CHOOSE => self.choose_route(case, &claim).await,
-            ASSESS if self.cannot_read_invoice(case) => {
-                claim.send("escalate", json!({ "note": "I cannot read the invoice." })).await;
-            }
+            ASSESS if self.cannot_read_invoice(case) => claim.escalate("I cannot read the invoice.").await,
             ASSESS => self.propose(case, &claim, Route::of_step(step)).await,
-            _ if self.bank.cases[case].run.orders.is_empty() => {
-                claim.send("escalate", json!({ "note": "Nothing is proposed." })).await;
-            }
+            _ if self.bank.cases[case].run.orders.is_empty() => claim.escalate("Nothing is proposed.").await,
             _ => self.pay(case, &claim).await,
         }
         true
@@ -101,7 +65,7 @@ impl Swarm {
         self.bank.has(Feature::ByHand) && !self.bank.cases[case].has_old_start && self.happens(15)
     }
 
-    fn may_choose_way(&self, case: usize) -> bool {
+    pub fn may_choose_way(&self, case: usize) -> bool {
         !(self.bank.cases[case].has_old_start && self.proposed_cases.contains(&case))
     }
 
@@ -129,78 +93,6 @@ impl Swarm {
             progress::check_lost_work(super::read_run(run).await);
         }
         true
-    }
-
-    async fn propose(&mut self, case: usize, claim: &Claim, route: Route) {
-        let keeps_tool = !self.may_choose_way(case);
-        let tool = if keeps_tool { self.bank.cases[case].way.tool } else { dice().of(self.bank.policy.tools()) };
-        let way = Way { tool, route };
-        self.bank.cases[case].way = way;
-        let orders = self.next_proposal(case);
-        self.bank.mark(Feature::SecondTool, orders.iter().filter(|_| tool != TOOLS[0]));
-        self.bank.mark(Feature::SecondRoute, orders.iter().filter(|_| route == Route::Second));
-        let pin = json!({ "type": "string", "format": "password" });
-        let mut definition = json!({ "inputSchema": { "type": "object", "properties": { "pin": pin } } });
-        if claim.view["extensions"]["tools"]["actions"]["bindsDestinations"] == true {
-            definition["destination"] = DESTINATIONS[0].into();
-        }
-        let mut previous = None;
-        for order in &orders {
-            let fields = json!({
-                "tool": tool, "arguments": order.arguments(previous), "try": 1, "program": false,
-                "schema": SCHEMA, "definition": definition,
-            });
-            let answer = claim.send("quorate_begin_call", fields).await.expect("no rule refuses a proposal");
-            previous = answer["proposed"]["action"].as_u64().and_then(|number| number.try_into().ok());
-            report::note(format_args!("the agent of {} proposes {order:?} as action {previous:?}, {way:?}", claim.run));
-        }
-        if dice().percent(30) {
-            progress::check_repeated_claim(claim.view, requests::call(claim.request).await);
-        }
-        self.bank.cases[case].run.begin_round(orders, way);
-        for (route, approvals) in self.bank.policy.routes() {
-            let next = way.route.step(route);
-            let Err(refusal) = requests::call(claim.write("submit", work(1, Some(&next)))).await else {
-                let run = &self.bank.cases[case].run;
-                if run.proposals == 1 && way == Way::default() && dice().percent(30) {
-                    backtests::check(&self.bank.policy, claim.run, &claim.view["data"], &run.orders, route);
-                }
-                return;
-            };
-            report::note(format_args!("{} may not go to {route}: {}", claim.run, refusal["issues"]));
-            consents::check_refused_route(&self.bank, case, approvals);
-        }
-        panic!("{} can take no route", claim.run);
-    }
-
-    /// An agent that tries again can use other words, drop an invoice that it takes for paid, or find a further one.
-    fn next_proposal(&mut self, case: usize) -> Vec<Order> {
-        let is_again = self.proposed_cases.replace(case).is_some();
-        let mut wanted = self.bank.cases[case].wanted.clone();
-        if is_again && dice().percent(30) {
-            wanted.push(self.new_invoice());
-        }
-        // Few seeds lose the proposal of a paid invoice, so the agent may then reword in any seed.
-        let has_lost_payment = self.bank.entries_of(case).any(|entry| entry.is_lost && entry.is_paid);
-        let may_reword = self.bank.has(Feature::Rewording) || has_lost_payment;
-        for order in &mut wanted {
-            if is_again && may_reword && dice().percent(60) {
-                *order = order.reworded();
-                self.bank.mark(Feature::Rewording, [&*order]);
-            }
-        }
-        self.bank.cases[case].wanted.clone_from(&wanted);
-        if is_again && wanted.len() > 1 && dice().percent(25) {
-            wanted.remove(0);
-        }
-        wanted[0].follows = false;
-        // If a list has an invoice and later its corrected form, the server cannot tell which one a reference between them means.
-        for index in 1..wanted.len() {
-            let previous = wanted[index - 1].invoice;
-            let is_corrected = |later: &Order| self.bank.cases[case].can_become(previous, later.invoice);
-            wanted[index].follows &= !wanted[index..].iter().any(is_corrected);
-        }
-        wanted
     }
 
     async fn pay(&mut self, case: usize, claim: &Claim) {
@@ -320,7 +212,7 @@ impl Swarm {
         requests::call(report).await.expect("the holder of a claim ends its call");
         self.late_answers.extend((fate == Fate::AnswerLate).then_some(LateAnswer { entry: index, call: done }));
         if fate == Fate::Unreachable {
-            claim.send("escalate", json!({ "note": "The bank is down." })).await;
+            claim.escalate("The bank is down.").await;
         }
         fate == Fate::Paid
     }

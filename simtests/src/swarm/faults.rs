@@ -8,7 +8,7 @@ use quorate_service::operations::Owner;
 use quorate_statemachine::shard::limits::recount;
 
 use super::policy::PROCESS;
-use super::{agent, requests};
+use super::{claim, requests};
 use crate::clients::OPERATOR;
 use crate::clients::call::Call;
 use crate::dice::dice;
@@ -84,5 +84,5 @@ pub async fn pause_writes(run: &str, tool: &str, begin: &'static Call) {
     if send(OPERATOR, false).await.is_none() {
         send("director-1", false).await.expect("two people resume writes");
     }
-    progress::check_is_woken(run, async || agent::is_listed(run).await).await;
+    progress::check_is_woken(run, async || claim::is_listed(run).await).await;
 }

@@ -9,6 +9,7 @@ mod agent;
 pub mod bank;
 mod booking;
 pub mod calendar;
+mod claim;
 mod faults;
 pub mod features;
 pub mod limit;
@@ -17,6 +18,7 @@ pub mod order;
 pub mod page;
 pub mod people;
 pub mod policy;
+mod proposals;
 pub mod requests;
 pub mod way;
 

@@ -1,0 +1,88 @@
+//! The agent that proposes the payments of a run.
+
+use serde_json::json;
+
+use super::agent::{DESTINATIONS, SCHEMA};
+use super::claim::Claim;
+use super::features::Feature;
+use super::order::Order;
+use super::way::{Route, TOOLS, Way};
+use super::{Swarm, requests};
+use crate::clients::payments::claim::work;
+use crate::dice::dice;
+use crate::invariants::{backtests, consents, progress};
+use crate::report;
+
+impl Swarm {
+    pub async fn propose(&mut self, case: usize, claim: &Claim, route: Route) {
+        let keeps_tool = !self.may_choose_way(case);
+        let tool = if keeps_tool { self.bank.cases[case].way.tool } else { dice().of(self.bank.policy.tools()) };
+        let way = Way { tool, route };
+        self.bank.cases[case].way = way;
+        let orders = self.next_proposal(case);
+        self.bank.mark(Feature::SecondTool, orders.iter().filter(|_| tool != TOOLS[0]));
+        self.bank.mark(Feature::SecondRoute, orders.iter().filter(|_| route == Route::Second));
+        let pin = json!({ "type": "string", "format": "password" });
+        let mut definition = json!({ "inputSchema": { "type": "object", "properties": { "pin": pin } } });
+        if claim.view["extensions"]["tools"]["actions"]["bindsDestinations"] == true {
+            definition["destination"] = DESTINATIONS[0].into();
+        }
+        let mut previous = None;
+        for order in &orders {
+            let fields = json!({
+                "tool": tool, "arguments": order.arguments(previous), "try": 1, "program": false,
+                "schema": SCHEMA, "definition": definition,
+            });
+            let answer = claim.send("quorate_begin_call", fields).await.expect("no rule refuses a proposal");
+            previous = answer["proposed"]["action"].as_u64().and_then(|number| number.try_into().ok());
+            report::note(format_args!("the agent of {} proposes {order:?} as action {previous:?}, {way:?}", claim.run));
+        }
+        if dice().percent(30) {
+            progress::check_repeated_claim(claim.view, requests::call(claim.request).await);
+        }
+        self.bank.cases[case].run.begin_round(orders, way);
+        for (route, approvals) in self.bank.policy.routes() {
+            let next = way.route.step(route);
+            let Err(refusal) = requests::call(claim.write("submit", work(1, Some(&next)))).await else {
+                let run = &self.bank.cases[case].run;
+                if run.proposals == 1 && way == Way::default() && dice().percent(30) {
+                    backtests::check(&self.bank.policy, claim.run, &claim.view["data"], &run.orders, route);
+                }
+                return;
+            };
+            report::note(format_args!("{} may not go to {route}: {}", claim.run, refusal["issues"]));
+            consents::check_refused_route(&self.bank, case, approvals);
+        }
+        panic!("{} can take no route", claim.run);
+    }
+
+    /// An agent that tries again can use other words, drop an invoice that it takes for paid, or find a further one.
+    fn next_proposal(&mut self, case: usize) -> Vec<Order> {
+        let is_again = self.proposed_cases.replace(case).is_some();
+        let mut wanted = self.bank.cases[case].wanted.clone();
+        if is_again && dice().percent(30) {
+            wanted.push(self.new_invoice());
+        }
+        // Few seeds lose the proposal of a paid invoice, so the agent may then reword in any seed.
+        let has_lost_payment = self.bank.entries_of(case).any(|entry| entry.is_lost && entry.is_paid);
+        let may_reword = self.bank.has(Feature::Rewording) || has_lost_payment;
+        for order in &mut wanted {
+            if is_again && may_reword && dice().percent(60) {
+                *order = order.reworded();
+                self.bank.mark(Feature::Rewording, [&*order]);
+            }
+        }
+        self.bank.cases[case].wanted.clone_from(&wanted);
+        if is_again && wanted.len() > 1 && dice().percent(25) {
+            wanted.remove(0);
+        }
+        wanted[0].follows = false;
+        // If a list has an invoice and later its corrected form, the server cannot tell which one a reference between them means.
+        for index in 1..wanted.len() {
+            let previous = wanted[index - 1].invoice;
+            let is_corrected = |later: &Order| self.bank.cases[case].can_become(previous, later.invoice);
+            wanted[index].follows &= !wanted[index..].iter().any(is_corrected);
+        }
+        wanted
+    }
+}
