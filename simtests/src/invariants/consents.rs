@@ -47,6 +47,11 @@ pub fn check_call(bank: &Bank, call: &Entry) -> Vec<&'static str> {
     people
 }
 
+/// The bank gets the values that the run's page shows for the action.
+pub fn check_arguments(run: &str, shown: &Order, sent: &Order) {
+    require!(shown.resolved() == *sent, "{run} shows {shown:?}, and sends {sent:?}");
+}
+
 /// For an approval or a renewal that the server has accepted.
 pub fn check_person(bank: &Bank, case: usize, consent: &Consent) {
     let Consent { approval, by, is_renewal, .. } = *consent;

@@ -29,7 +29,7 @@ pub fn has_nothing_left(bank: &Bank, case: usize, page: &Page) -> bool {
         bank.entries_of(case).any(|entry| entry.kind == EntryKind::Skip && entry.order == *order && !entry.is_lost)
     };
     // An order whose reference has no value cannot be made either.
-    let is_impossible = |order: &Order| order.follows && page.asks("missing_result");
+    let is_impossible = |order: &Order| order.link.is_reference() && page.asks("missing_result");
     page.step() == PAY && bank.cases[case].run.orders.iter().all(|order| is_skipped(order) || is_impossible(order))
 }
 

@@ -8,11 +8,12 @@ use serde_json::{Value, json};
 use super::bank::EntryKind;
 use super::claim::Claim;
 use super::features::Feature;
-use super::order::Order;
-use super::page::{limits_in, list};
+use super::order::{BATCH, Order};
+use super::page::{Action, actions_of_run, limits_in, list};
 use super::policy::{ASSESS, CHOOSE, END};
 use super::way::{self, CallNumber, Route};
 use super::{Mood, Swarm, faults, requests};
+use crate::clients::OPERATOR;
 use crate::clients::call::Call;
 use crate::clients::payments::claim::work;
 use crate::dice::dice;
@@ -96,13 +97,15 @@ impl Swarm {
     }
 
     async fn pay(&mut self, case: usize, claim: &Claim) {
-        for action in list(&claim.view["extensions"]["tools"]["actions"]["make"]) {
-            let Some(answer) = self.begin(case, claim, &action["action"]).await else {
+        let actions = actions_of_run(OPERATOR, claim.run.parse().expect("the id of a run")).await;
+        for open in list(&claim.view["extensions"]["tools"]["actions"]["make"]) {
+            let action = actions.iter().find(|action| open["action"] == action.number).expect("an action of the run");
+            let Some(answer) = self.begin(case, claim, action).await else {
                 self.bank.note_stop(case);
                 return;
             };
-            let number = answer["call"].as_u64().and_then(|number| number.try_into().ok()).expect("a call");
-            if !self.bring_to_bank(case, claim, number, &Order::read(&answer["arguments"])).await {
+            consents::check_arguments(claim.run, &action.order, &Order::read(&answer["arguments"]));
+            if !self.bring_to_bank(case, claim, &action.order, answer).await {
                 return;
             }
         }
@@ -112,9 +115,10 @@ impl Swarm {
     }
 
     /// `None` unless the agent may make the call. Its claim has ended then.
-    async fn begin(&mut self, case: usize, claim: &Claim, action: &Value) -> Option<&'static Value> {
+    async fn begin(&mut self, case: usize, claim: &Claim, action: &Action) -> Option<&'static Value> {
+        let Action { number, order, .. } = action;
         let schema = if self.happens(4) { dice().of(&["same:77c0", "differs:3f2a", SCHEMA]) } else { "same:3f2a" };
-        let mut fields = json!({ "action": action, "schema": schema });
+        let mut fields = json!({ "action": number, "schema": schema });
         let tool = self.bank.cases[case].run.way.tool;
         let is_bound = claim.view["extensions"]["tools"]["actions"]["definitions"][tool]["destination"].is_string();
         let moved = (is_bound && self.happens(4)).then(|| dice().of(&DESTINATIONS[1..]));
@@ -144,7 +148,7 @@ impl Swarm {
             join(requests::call(begin), faults::silence_other_shard(claim.run, has_outage)).await.0
         };
         let (answer, ()) = join(call, change).await;
-        let answer = answer.unwrap_or_else(|error| panic!("{} cannot begin action {action}: {error}", claim.run));
+        let answer = answer.unwrap_or_else(|error| panic!("{} cannot begin action {number}: {error}", claim.run));
         if !answer["call"].is_null() {
             moved.inspect(|destination| consents::check_destination(&self.bank, case, destination));
             return Some(answer);
@@ -161,18 +165,18 @@ impl Swarm {
         };
         let limits = limits_in(note, &self.bank.policy);
         if !limits.is_empty() {
-            let order = super::stored_order(claim.run, action).await;
-            self.bank.mark(Feature::Limits, [&order]);
-            self.bank.mark(Feature::SeveralLimits, (limits.len() > 1).then_some(&order));
+            self.bank.mark(Feature::Limits, [order]);
+            self.bank.mark(Feature::SeveralLimits, (limits.len() > 1).then_some(order));
             for limit in &limits {
-                budgets::check_stop(&self.bank, case, &order, limit);
+                budgets::check_stop(&self.bank, case, order, limit);
             }
         }
         None
     }
 
-    /// Returns whether the agent can go on with its next action.
-    async fn bring_to_bank(&mut self, case: usize, claim: &Claim, number: u32, order: &Order) -> bool {
+    /// `begun` is the answer that allows the call. Returns whether the agent can go on with its next action.
+    async fn bring_to_bank(&mut self, case: usize, claim: &Claim, order: &Order, begun: &'static Value) -> bool {
+        let number = begun["call"].as_u64().and_then(|number| number.try_into().ok()).expect("a call");
         let troubles = [
             Fate::Refused,
             Fate::PaidWithError,
@@ -189,6 +193,8 @@ impl Swarm {
         let call = CallNumber { route: self.bank.cases[case].run.way.route, number };
         let mut entry = self.bank.entry(case, order, EntryKind::Call(call), is_paid);
         entry.is_denied = fate == Fate::Unreachable;
+        entry.key = Some(begun["key"].as_str().expect("an idempotency key"));
+        effects::check_key(&self.bank, &entry);
         effects::check_call(&self.bank, &entry);
         entry.caused_by.extend(consents::check_call(&self.bank, &entry));
         entry.caused_by.extend(budgets::check_call(&self.bank, &entry));
@@ -201,7 +207,7 @@ impl Swarm {
         let end = |outcome, result| {
             claim.write("quorate_end_call", json!({ "call": number, "outcome": outcome, "result": result }))
         };
-        let done = end("done", json!({ "id": super::transfer_id(index) }).to_string());
+        let done = end("done", json!({ "id": super::transfer_id(index), "batch": BATCH }).to_string());
         let report = match fate {
             Fate::Paid => done,
             Fate::Refused | Fate::PaidWithError => end("failed", "The bank has a fault.".to_owned()),

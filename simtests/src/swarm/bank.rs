@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentprocess::time::Timestamp;
 
 use super::features::Feature;
-use super::order::Order;
+use super::order::{Link, Order};
 use super::policy::Policy;
 use super::way::{CallNumber, Way};
 
@@ -54,8 +54,8 @@ pub struct Run {
     /// The way of that proposal.
     pub way: Way,
     pub consents: Vec<Consent>,
-    /// The person who has typed each corrected value, by invoice and pointer. The agent's own value has no entry.
-    pub correctors: BTreeMap<(usize, &'static str), &'static str>,
+    /// The person who has typed each corrected value. The agent's own value has no entry.
+    pub correctors: BTreeMap<Argument, &'static str>,
     pub waivers: Vec<Waiver>,
     /// The notes of the questions about a changed tool that a person has returned.
     pub accepted_changes: Vec<String>,
@@ -68,6 +68,14 @@ pub struct Run {
     pub waits_for_owner: bool,
     /// Grows with each move.
     pub moves: usize,
+}
+
+/// Names one argument of one order in a list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Argument {
+    invoice: usize,
+    link: Link,
+    pointer: &'static str,
 }
 
 /// An approval, or its renewal.
@@ -111,6 +119,8 @@ pub struct Entry {
     pub way: Way,
     pub at: Timestamp,
     pub kind: EntryKind,
+    /// The idempotency key, if the bank has got one.
+    pub key: Option<&'static str>,
     /// Whether the money has moved.
     pub is_paid: bool,
     /// Whether the server has been told that it did not happen.
@@ -144,15 +154,25 @@ pub enum EntryKind {
     Skip,
 }
 
+impl Argument {
+    pub fn new(order: &Order, pointer: &'static str) -> Self {
+        Self { invoice: order.invoice, link: order.link, pointer }
+    }
+
+    pub fn is_of(&self, order: &Order) -> bool {
+        self.invoice == order.invoice && self.link == order.link
+    }
+}
+
 impl Case {
     /// An approver has corrected the invoice of an order. The agent learns of the new one, and still wants to pay the old one.
     pub fn replace_invoice(&mut self, old: &Order, new: &Order, approver: &'static str) {
         self.replaced_invoices.push((old.invoice, new.invoice));
-        self.wanted.push(Order { follows: false, ..new.clone() });
-        let moved = self.run.correctors.extract_if(.., |(invoice, _), _| *invoice == old.invoice);
-        let moved: Vec<_> = moved.map(|((_, pointer), by)| ((new.invoice, pointer), by)).collect();
+        self.wanted.push(Order { link: Link::None, ..new.clone() });
+        let moved = self.run.correctors.extract_if(.., |argument, _| argument.is_of(old));
+        let moved: Vec<_> = moved.map(|(argument, by)| (Argument::new(new, argument.pointer), by)).collect();
         self.run.correctors.extend(moved);
-        self.run.correctors.insert((new.invoice, "/invoice"), approver);
+        self.run.correctors.insert(Argument::new(new, "/invoice"), approver);
     }
 
     /// Whether a proposal of the first invoice can stand for the second one.
@@ -235,6 +255,12 @@ impl Bank {
         self.entries.iter().filter(move |entry| entry.case == case)
     }
 
+    /// The order of a call that the bank has got, unless a restore has lost it.
+    pub fn order_of(&self, case: usize, call: CallNumber) -> Option<&Order> {
+        let entry = self.entries_of(case).find(|entry| entry.kind == EntryKind::Call(call) && !entry.is_lost)?;
+        Some(&entry.order)
+    }
+
     /// A new entry that is not added yet.
     pub fn entry(&self, case: usize, order: &Order, kind: EntryKind, is_paid: bool) -> Entry {
         let run = &self.cases[case].run;
@@ -245,6 +271,7 @@ impl Bank {
             way: run.way,
             at: crate::world::world().now(),
             kind,
+            key: None,
             is_paid,
             is_denied: false,
             corrected_at: None,

@@ -3,7 +3,7 @@
 use quorate_model::admin::CallAnswer;
 
 use super::Swarm;
-use super::bank::{Consent, Entry, EntryKind, Waiver};
+use super::bank::{Argument, Consent, Entry, EntryKind, Waiver};
 use super::features::Feature;
 use super::limit::ONCE;
 use super::order::Order;
@@ -131,7 +131,7 @@ impl Swarm {
         let run = &mut self.bank.cases[case].run;
         run.orders.clone_from(&kept);
         run.consents.clear();
-        run.correctors.retain(|(invoice, _), _| kept.iter().any(|order| order.invoice == *invoice));
+        run.correctors.retain(|argument, _| kept.iter().any(|order| argument.is_of(order)));
         void_promises(&mut run.waivers);
         if !page.goes_back() {
             self.add_consent(case, page, page.step(), kept);
@@ -151,9 +151,9 @@ impl Swarm {
             let is_proposed =
                 |order: &Order| order.arguments(None).pointer(pointer) == corrected.arguments(None).pointer(pointer);
             if case.wanted.iter().filter(is_origin).any(is_proposed) {
-                case.run.correctors.remove(&(corrected.invoice, pointer));
+                case.run.correctors.remove(&Argument::new(corrected, pointer));
             } else {
-                case.run.correctors.insert((corrected.invoice, pointer), page.reader);
+                case.run.correctors.insert(Argument::new(corrected, pointer), page.reader);
             }
         }
         let with_correction = |action: Action| if action.number == number { corrected.clone() } else { action.order };

@@ -48,9 +48,11 @@ pub enum Feature {
     SecondRoute,
     /// The owner has changed `valid_for` while its run was open.
     OtherValidity,
+    /// The agent has proposed it in two [instalments](super::order::Order::instalments).
+    Instalments,
 }
 
-const ALL: [Feature; 18] = [
+const ALL: [Feature; 19] = [
     Feature::Corrections,
     Feature::Skips,
     Feature::ByHand,
@@ -69,6 +71,7 @@ const ALL: [Feature; 18] = [
     Feature::SecondTool,
     Feature::SecondRoute,
     Feature::OtherValidity,
+    Feature::Instalments,
 ];
 
 impl Feature {
@@ -89,7 +92,8 @@ impl Feature {
             | Self::OldLevel
             | Self::SecondTool
             | Self::SecondRoute
-            | Self::OtherValidity => 50,
+            | Self::OtherValidity
+            | Self::Instalments => 50,
             Self::Protected => 35,
         }
     }

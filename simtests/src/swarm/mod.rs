@@ -26,13 +26,11 @@ use std::collections::BTreeSet;
 
 use agentprocess::time::Timestamp;
 use quorate_proto::FeatureLevels;
-use quorate_proto::actions::ActionsOf;
 use serde_json::{Value, json};
 use tokio::task::spawn_local;
 
 use crate::clients::OPERATOR;
 use crate::clients::call::Call;
-use crate::clients::payments::shown::to_json;
 use crate::dice::dice;
 use crate::invariants::{self, audit, books, budgets, digests, indexes, liveness, progress};
 use crate::ports::store::URL;
@@ -44,7 +42,7 @@ use bank::{Bank, Case};
 use calendar::{HOUR_MS, MINUTE_MS, WEEKENDS};
 use features::Feature;
 use operators::{RestorePoint, jump_to};
-use order::{CURRENCIES, EUR, Order};
+use order::{CURRENCIES, EUR, Link, Order};
 use page::list;
 use people::{MANAGER, REQUESTER};
 use policy::{PROCESS, Policy, SIDE_WORK};
@@ -197,6 +195,15 @@ impl Swarm {
         if let Some(order) = dice().any(&earlier).filter(|_| dice().percent(30)) {
             wanted[0] = order.reworded();
         }
+        // The previous feature level gives both instalments one idempotency key.
+        let is_upgraded = requests::feature_level() == FeatureLevels::SERVED.newest;
+        if self.bank.has(Feature::Instalments) && is_upgraded && dice().percent(35) {
+            let mut instalments = wanted.pop().expect("an invoice").instalments();
+            if !wanted.is_empty() && dice().percent(50) {
+                instalments.reverse();
+            }
+            wanted.extend(instalments);
+        }
         self.bank.cases.push(Case { number: self.bank.cases.len(), wanted, ..Case::default() });
     }
 
@@ -204,7 +211,7 @@ impl Swarm {
         self.last_invoice += 1;
         let known = dice().of(self.bank.policy.currencies);
         let currency = if self.happens(22) { dice().of(&CURRENCIES) } else { dice().of(&[EUR, known]) };
-        Order { follows: dice().percent(50), ..Order::new(self.last_invoice, currency) }
+        Order { link: dice().of(&[Link::None, Link::IdReference]), ..Order::new(self.last_invoice, currency) }
     }
 
     /// Lets a person or an agent make the next move of a run. Returns false if nobody can.
@@ -301,17 +308,4 @@ async fn read_run(run: &str) -> Option<&'static Value> {
 /// The note of the run's escalation. Empty if it has none.
 async fn open_note(run: &str) -> &'static str {
     read_run(run).await.and_then(|view| view["workItems"][0]["escalation"]["note"].as_str()).unwrap_or_default()
-}
-
-/// The action with this number, from the run's page.
-async fn stored_order(run: &str, action: &Value) -> Order {
-    let of = ActionsOf { run: run.parse().expect("the id of a run"), item: None };
-    let page =
-        requests::operate(
-            OPERATOR,
-            move |node, caller, _| async move { Ok(node.api.stored_actions(&caller, of).await?) },
-        );
-    let page = to_json(page.await.expect("an operator reads each run"));
-    let found = list(&page["actions"]).iter().find(|other| other["action"] == *action);
-    Order::read(&found.expect("an action of the run")["arguments"])
 }

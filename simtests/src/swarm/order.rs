@@ -10,6 +10,8 @@ pub const ACCOUNTS: [&str; 3] = ["DE02120300000000202051", "DE025001051701370750
 pub const PAYEES: [&str; 2] = ["Acme Tools", "Borealis Paper"];
 /// The tool's definition marks this argument as a secret.
 pub const PIN: &str = "pin-73914";
+/// Each answer of the bank names this batch. So an agent can refer to it, or write it out.
+pub const BATCH: &str = "B-7";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Currency {
@@ -39,6 +41,35 @@ impl Currency {
     }
 }
 
+/// The argument `follows` of an order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Link {
+    None,
+    /// A reference to the id in the result of the order before it.
+    IdReference,
+    /// A reference to the [`BATCH`] in that result. The bank gets the same text as with [`Self::BatchText`].
+    BatchReference,
+    BatchText,
+}
+
+impl Link {
+    pub fn is_reference(self) -> bool {
+        matches!(self, Self::IdReference | Self::BatchReference)
+    }
+
+    fn read(argument: &Value) -> Self {
+        if argument.is_null() {
+            Self::None
+        } else if argument == BATCH {
+            Self::BatchText
+        } else if argument["$result"]["pointer"] == "/batch" {
+            Self::BatchReference
+        } else {
+            Self::IdReference
+        }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
     /// Its true number. The server gets only `spelling`.
@@ -50,8 +81,7 @@ pub struct Order {
     /// In minor units.
     pub amount: u64,
     pub currency: Currency,
-    /// Whether it refers to the result of the order before it.
-    pub follows: bool,
+    pub link: Link,
 }
 
 impl Order {
@@ -65,7 +95,7 @@ impl Order {
             account: ACCOUNTS[payee],
             amount: any_amount(),
             currency,
-            follows: false,
+            link: Link::None,
         }
     }
 
@@ -81,14 +111,42 @@ impl Order {
         Self { spelling: dice().of(&spellings), purpose: dice().of(&WORDINGS).to_owned(), ..self.clone() }
     }
 
+    /// Two equal payments for its invoice. They differ only until the server has resolved the reference.
+    pub fn instalments(&self) -> [Self; 2] {
+        [Link::BatchText, Link::BatchReference].map(|link| Self { link, ..self.clone() })
+    }
+
+    pub fn is_other_instalment(&self, other: &Self) -> bool {
+        self.invoice == other.invoice && (self.link == Link::BatchText) != (other.link == Link::BatchText)
+    }
+
+    pub fn drop_reference(&mut self) {
+        if self.link.is_reference() {
+            self.link = Link::None;
+        }
+    }
+
+    /// The order as the bank gets it.
+    pub fn resolved(&self) -> Self {
+        let link = if self.link == Link::BatchReference { Link::BatchText } else { self.link };
+        Self { link, ..self.clone() }
+    }
+
     /// `previous` is the number of the action before it.
     pub fn arguments(&self, previous: Option<u32>) -> Value {
         let mut arguments = json!({
             "invoice": self.spelling, "purpose": self.purpose, "payee": self.payee, "iban": self.account,
             "amount": self.amount, "currency": self.currency.code, "pin": PIN,
         });
-        if let Some(action) = previous.filter(|_| self.follows) {
-            arguments["follows"] = json!({ "$result": { "action": action, "pointer": "/id" } });
+        let reference = |pointer| previous.map(|action| json!({ "$result": { "action": action, "pointer": pointer } }));
+        let follows = match self.link {
+            Link::None => None,
+            Link::IdReference => reference("/id"),
+            Link::BatchReference => reference("/batch"),
+            Link::BatchText => Some(json!(BATCH)),
+        };
+        if let Some(follows) = follows {
+            arguments["follows"] = follows;
         }
         arguments
     }
@@ -106,7 +164,7 @@ impl Order {
             account: one_of("iban", &ACCOUNTS),
             amount: arguments["amount"].as_u64().expect("an amount"),
             currency: CURRENCIES.into_iter().find(|it| it.code == text("currency")).expect("a known currency"),
-            follows: !arguments["follows"].is_null(),
+            link: Link::read(&arguments["follows"]),
         }
     }
 }

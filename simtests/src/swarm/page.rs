@@ -114,15 +114,19 @@ impl Page {
 
     /// The actions that the run's own page shows as still to be made.
     pub async fn unfinished_actions(&self) -> Vec<Action> {
-        let run = self.id().run;
-        let content = operate(self.reader, move |node, caller, _| async move {
-            Ok(node.api.stored_actions(&caller, ActionsOf { run, item: None }).await?)
-        });
-        let mut actions = actions_in(&to_json(content.await.expect("an assignee reads the run")));
+        let mut actions = actions_of_run(self.reader, self.id().run).await;
         actions
             .retain(|action| ["open", "expired", "failed", "unknown"].iter().any(|it| action.fields["state"] == *it));
         actions
     }
+}
+
+/// The actions on the run's own page.
+pub async fn actions_of_run(reader: &'static str, run: RunId) -> Vec<Action> {
+    let content = operate(reader, move |node, caller, _| async move {
+        Ok(node.api.stored_actions(&caller, ActionsOf { run, item: None }).await?)
+    });
+    actions_in(&to_json(content.await.expect("she may read the run")))
 }
 
 pub async fn recorded_calls(reader: &'static str, run: String) -> Vec<RecordedCall> {
@@ -131,6 +135,10 @@ pub async fn recorded_calls(reader: &'static str, run: String) -> Vec<RecordedCa
         node.operations.run_calls(&inspector, &run).await
     });
     calls.await.map_or_default(|found| found.calls)
+}
+
+pub fn order_in(call: &RecordedCall) -> Order {
+    Order::read(&serde_json::from_str(call.arguments.get()).expect("JSON"))
 }
 
 /// The names of all events in the run's timeline.

@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 
 use super::faults::silence_other_shard;
 use super::features::Feature;
-use super::order::{ACCOUNTS, Order, any_amount};
-use super::page::Page;
+use super::order::{ACCOUNTS, Link, Order, any_amount};
+use super::page::{Page, order_in};
 use super::policy::{ASSESS, FUNDING, PAY, RECHECK, REVIEW};
 use super::requests::{self, operate};
 use super::way::CallNumber;
@@ -199,22 +199,16 @@ impl Swarm {
         add(1, may(Feature::Cancellation) && dice().percent(30), Button::Fail);
         add(8, page.asks("restored_run"), Button::Confirm);
         for call in if is_about_call { page.calls().await } else { Vec::new() } {
-            let order = Order::read(&serde_json::from_str(call.arguments.get()).expect("JSON"));
+            let number = CallNumber::new(&call.step, call.call);
+            // The arguments of a call do not say which instalment it is.
+            let order = self.bank.order_of(case, number).cloned().unwrap_or_else(|| order_in(&call));
             // A failed call of an earlier round is not listed as unreconciled, but the question names it.
             let is_named = call.step == page.step_id() && page.note().contains(&format!("after call {} ", call.call));
             let is_open = call.unreconciled || (is_named && call.outcome == "failed" && !call.freed);
             for answer in call.answers.iter().filter(|it| is_open && !call.refused.contains_key(it)) {
                 let is_enabled = *answer != CallAnswer::Skip || may(Feature::Skips);
                 let count = if *answer == CallAnswer::NotHappened { 9 } else { 3 };
-                add(
-                    count,
-                    is_enabled,
-                    Button::Reconcile {
-                        call: CallNumber::new(&call.step, call.call),
-                        order: order.clone(),
-                        answer: *answer,
-                    },
-                );
+                add(count, is_enabled, Button::Reconcile { call: number, order: order.clone(), answer: *answer });
             }
         }
         if buttons.is_empty() && progress::has_nothing_left(&self.bank, case, page) && page.offers("failed") {
@@ -307,7 +301,9 @@ impl Swarm {
     }
 
     fn any_correction(&self, case: usize, order: &Order) -> (&'static str, Order) {
-        match dice().between(1, if self.bank.cases[case].has_old_start { 2 } else { 3 }) {
+        let is_instalment = order.resolved().link == Link::BatchText;
+        let keeps_invoice = self.bank.cases[case].has_old_start || is_instalment;
+        match dice().between(1, if keeps_invoice { 2 } else { 3 }) {
             1 => ("/amount", Order { amount: any_amount(), ..order.clone() }),
             2 => ("/iban", Order { account: dice().of(&ACCOUNTS), ..order.clone() }),
             _ => ("/invoice", order.with_invoice(self.last_invoice + 1)),

@@ -22,6 +22,8 @@ impl Swarm {
         let orders = self.next_proposal(case);
         self.bank.mark(Feature::SecondTool, orders.iter().filter(|_| tool != TOOLS[0]));
         self.bank.mark(Feature::SecondRoute, orders.iter().filter(|_| route == Route::Second));
+        let has_other_instalment = |order: &&Order| orders.iter().any(|other| other.is_other_instalment(order));
+        self.bank.mark(Feature::Instalments, orders.iter().filter(has_other_instalment));
         let pin = json!({ "type": "string", "format": "password" });
         let mut definition = json!({ "inputSchema": { "type": "object", "properties": { "pin": pin } } });
         if claim.view["extensions"]["tools"]["actions"]["bindsDestinations"] == true {
@@ -76,12 +78,15 @@ impl Swarm {
         if is_again && wanted.len() > 1 && dice().percent(25) {
             wanted.remove(0);
         }
-        wanted[0].follows = false;
+        wanted[0].drop_reference();
         // If a list has an invoice and later its corrected form, the server cannot tell which one a reference between them means.
         for index in 1..wanted.len() {
             let previous = wanted[index - 1].invoice;
-            let is_corrected = |later: &Order| self.bank.cases[case].can_become(previous, later.invoice);
-            wanted[index].follows &= !wanted[index..].iter().any(is_corrected);
+            let is_corrected =
+                |later: &Order| later.invoice != previous && self.bank.cases[case].can_become(previous, later.invoice);
+            if wanted[index..].iter().any(is_corrected) {
+                wanted[index].drop_reference();
+            }
         }
         wanted
     }
