@@ -53,6 +53,7 @@ pub mod ledger;
 pub mod limits;
 mod linearizable;
 pub mod liveness;
+pub mod lost_calls;
 mod notices;
 pub mod one_actor;
 pub mod one_cluster;

@@ -17,7 +17,7 @@ use crate::clients::OPERATOR;
 use crate::clients::call::Call;
 use crate::clients::payments::claim::work;
 use crate::dice::dice;
-use crate::invariants::{budgets, consents, effects, progress};
+use crate::invariants::{budgets, consents, effects, lost_calls, progress};
 use crate::rare::{self, RareState};
 use crate::report;
 use crate::world::{sleep_ms, world};
@@ -117,6 +117,7 @@ impl Swarm {
     /// `None` unless the agent may make the call. Its claim has ended then.
     async fn begin(&mut self, case: usize, claim: &Claim, action: &Action) -> Option<&'static Value> {
         let Action { number, order, .. } = action;
+        self.bank.cases[case].requested.push(order.clone());
         let schema = if self.happens(4) { dice().of(&["same:77c0", "differs:3f2a", SCHEMA]) } else { "same:3f2a" };
         let mut fields = json!({ "action": number, "schema": schema });
         let tool = self.bank.cases[case].run.way.tool;
@@ -196,6 +197,7 @@ impl Swarm {
         entry.key = Some(begun["key"].as_str().expect("an idempotency key"));
         effects::check_key(&self.bank, &entry);
         effects::check_call(&self.bank, &entry);
+        lost_calls::check_call(&self.bank, &entry);
         entry.caused_by.extend(consents::check_call(&self.bank, &entry));
         entry.caused_by.extend(budgets::check_call(&self.bank, &entry));
         let last_try =

@@ -7,7 +7,7 @@ use agentprocess::time::Timestamp;
 
 use super::features::Feature;
 use super::order::{Link, Order};
-use super::policy::Policy;
+use super::policy::{PAY, Policy};
 use super::way::{CallNumber, Way};
 
 pub struct Bank {
@@ -41,6 +41,10 @@ pub struct Case {
     pub has_old_start: bool,
     /// Each invoice that an approver has corrected to another one, with that other one.
     pub replaced_invoices: Vec<(usize, usize)>,
+    /// The orders for which an agent has asked to begin a call. Only those can have an intent record.
+    pub requested: Vec<Order>,
+    /// Whether a restore has taken back a change of its run.
+    pub has_lost_moves: bool,
     /// A restore takes this part back.
     pub run: Run,
 }
@@ -131,6 +135,10 @@ pub struct Entry {
     pub is_shown: bool,
     /// Whether a restore has gone back to a time before it.
     pub is_lost: bool,
+    /// Whether an approver has typed one of its values.
+    pub is_corrected: bool,
+    /// Whether a page has since shown its values or its key, or has said that a lost call was corrected.
+    pub is_described: bool,
     /// Whether a person has paid it without any proposal, so that the server cannot know its values.
     pub is_unrecorded: bool,
     /// Whether a completion has found a call of unknown outcome, which the bank may never have got.
@@ -200,6 +208,11 @@ impl Run {
 impl Entry {
     pub fn is_call(&self) -> bool {
         matches!(self.kind, EntryKind::Call(_))
+    }
+
+    /// The id of the step that pays it.
+    pub fn step(&self) -> String {
+        self.way.route.step(PAY)
     }
 
     /// Whether the server must know that it has happened.
@@ -277,6 +290,8 @@ impl Bank {
             corrected_at: None,
             is_shown: false,
             is_lost: false,
+            is_corrected: run.correctors.keys().any(|argument| argument.is_of(order)),
+            is_described: false,
             is_unrecorded: false,
             has_open_call: false,
             has_consent: run.is_approved(order) || run.waivers.iter().any(|waiver| waiver.order == *order),
@@ -302,6 +317,7 @@ impl Bank {
             let mut run = runs.get(case).cloned().unwrap_or_default();
             if run != self.cases[case].run {
                 self.mark_case(Feature::Restore, case);
+                self.cases[case].has_lost_moves = true;
             }
             let is_in_backup = |lost| backup_knows_later && !self.erased_runs.contains(lost);
             run.waits_for_owner = run.id.is_some() || self.cases[case].run.id.is_some_and(is_in_backup);

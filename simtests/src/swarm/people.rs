@@ -22,7 +22,7 @@ use crate::clients::call::Call;
 use crate::clients::payments::claim::work;
 use crate::clients::payments::{OWNERS, TREASURY};
 use crate::dice::dice;
-use crate::invariants::{books, budgets, consents, progress};
+use crate::invariants::{books, budgets, consents, lost_calls, progress};
 use crate::report;
 use crate::world::sleep_ms;
 
@@ -117,6 +117,7 @@ impl Swarm {
         for person in people {
             let Some(page) = Page::read(person, item).await else { continue };
             consents::check_page(&mut self.bank, case, &page);
+            lost_calls::check_page(&mut self.bank, case, &page).await;
             if page.is_about_restore() {
                 books::check_names_restore(person, page.id().run).await;
             }
@@ -183,6 +184,8 @@ impl Swarm {
             add(3 * weight, may(Feature::Skips), Button::LeaveOut(action.number));
             let (pointer, corrected) = self.any_correction(case, &action.order);
             let may_correct = may(Feature::Corrections) && run.corrections < CORRECTIONS_MAX;
+            // Few corrections are made and paid in the time that a restore loses.
+            let weight = if self.restore_point.is_some() && run.corrections == 0 { 8 } else { weight };
             add(6 * weight, may_correct, Button::Correct { action: action.number, pointer, corrected });
         }
         // A return cannot bring a missing result, or reconcile a call.
