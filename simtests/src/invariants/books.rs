@@ -17,7 +17,7 @@ use super::audit::{Download, download};
 use crate::dice::dice;
 use crate::swarm::bank::{Bank, Entry, EntryKind};
 use crate::swarm::calendar::HOUR_MS;
-use crate::swarm::order::{ACCOUNTS, EUR, Order};
+use crate::swarm::order::{EUR, Order};
 use crate::swarm::page::{list, timeline};
 use crate::swarm::people::REQUESTER;
 use crate::swarm::policy::PAY;
@@ -215,7 +215,7 @@ fn plant_error(lines: &mut Vec<Line>, index: usize) -> &'static str {
             "another amount"
         }
         2 => {
-            line.order.account = ACCOUNTS.into_iter().find(|other| *other != line.order.account).expect("an account");
+            line.order.account = line.order.other_account();
             "another account"
         }
         3 => {

@@ -156,11 +156,11 @@ fn check_words(page: &Page) {
 }
 
 /// The first proposal of a run needs no more approvals than its sum does. `approvals` are those of the refused route.
-pub fn check_refused_route(bank: &Bank, case: usize, approvals: &[&str]) {
+pub fn check_refused_route(bank: &Bank, case: usize, orders: &[Order], approvals: &[&str]) {
     let run = &bank.cases[case].run;
-    let needed = bank.policy.needed_tiers(&Vec::from_iter(&run.orders));
+    let needed = bank.policy.needed_tiers(&Vec::from_iter(orders));
     let is_enough = needed.iter().all(|approval| approvals.contains(approval));
-    require!(!is_enough || run.proposals > 1, "{:?} needs more than {approvals:?} for {:?}", run.id, run.orders);
+    require!(!is_enough || run.proposals > 0, "{:?} needs more than {approvals:?} for {orders:?}", run.id);
 }
 
 /// For an action that the cluster has just let an agent send to another destination than that of its proposal.

@@ -54,6 +54,7 @@ pub mod limits;
 mod linearizable;
 pub mod liveness;
 pub mod lost_calls;
+pub mod maximums;
 mod notices;
 pub mod one_actor;
 pub mod one_cluster;

@@ -17,7 +17,7 @@ use crate::clients::OPERATOR;
 use crate::clients::call::Call;
 use crate::clients::payments::claim::work;
 use crate::dice::dice;
-use crate::invariants::{budgets, consents, effects, lost_calls, progress};
+use crate::invariants::{budgets, consents, effects, lost_calls, maximums, progress};
 use crate::rare::{self, RareState};
 use crate::report;
 use crate::world::{sleep_ms, world};
@@ -198,6 +198,7 @@ impl Swarm {
         effects::check_key(&self.bank, &entry);
         effects::check_call(&self.bank, &entry);
         lost_calls::check_call(&self.bank, &entry);
+        maximums::check_call(&self.bank, &entry);
         entry.caused_by.extend(consents::check_call(&self.bank, &entry));
         entry.caused_by.extend(budgets::check_call(&self.bank, &entry));
         let last_try =

@@ -50,9 +50,11 @@ pub enum Feature {
     OtherValidity,
     /// The agent has proposed it in two [instalments](super::order::Order::instalments).
     Instalments,
+    /// The agent has proposed it under a [maximum](super::maximum).
+    Maximum,
 }
 
-const ALL: [Feature; 19] = [
+const ALL: [Feature; 20] = [
     Feature::Corrections,
     Feature::Skips,
     Feature::ByHand,
@@ -72,10 +74,11 @@ const ALL: [Feature; 19] = [
     Feature::SecondRoute,
     Feature::OtherValidity,
     Feature::Instalments,
+    Feature::Maximum,
 ];
 
 impl Feature {
-    /// In percent. Those that several [rare states](crate::rare) need are on more often, and protection prevents one.
+    /// In percent. Those that several [rare states](crate::rare) need are on more often, and those that prevent one less often.
     fn chance(self) -> u64 {
         match self {
             Self::ByHand
@@ -94,7 +97,7 @@ impl Feature {
             | Self::SecondRoute
             | Self::OtherValidity
             | Self::Instalments => 50,
-            Self::Protected => 35,
+            Self::Protected | Self::Maximum => 35,
         }
     }
 }

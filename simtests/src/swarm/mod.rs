@@ -13,6 +13,7 @@ mod claim;
 mod faults;
 pub mod features;
 pub mod limit;
+pub mod maximum;
 mod operators;
 pub mod order;
 pub mod page;
@@ -41,6 +42,7 @@ use crate::world::world;
 use bank::{Bank, Case};
 use calendar::{HOUR_MS, MINUTE_MS, WEEKENDS};
 use features::Feature;
+use maximum::Maximum;
 use operators::{RestorePoint, jump_to};
 use order::{CURRENCIES, EUR, Link, Order};
 use page::list;
@@ -210,7 +212,9 @@ impl Swarm {
     fn new_invoice(&mut self) -> Order {
         self.last_invoice += 1;
         let known = dice().of(self.bank.policy.currencies);
-        let currency = if self.happens(22) { dice().of(&CURRENCIES) } else { dice().of(&[EUR, known]) };
+        // A maximum on the sum refuses each amount that it cannot judge.
+        let needs_known = matches!(self.bank.policy.maximum, Some(Maximum::Lots(_)));
+        let currency = if !needs_known && self.happens(22) { dice().of(&CURRENCIES) } else { dice().of(&[EUR, known]) };
         Order { link: dice().of(&[Link::None, Link::IdReference]), ..Order::new(self.last_invoice, currency) }
     }
 

@@ -104,7 +104,7 @@ impl Swarm {
         self.bind().await;
     }
 
-    /// Afterwards, each sum has room. People can allow a repeated invoice, and an amount that a limit cannot judge.
+    /// Afterwards, each sum has room, and no rule has a maximum. People can allow a repeated invoice, and an amount that a limit cannot judge.
     pub async fn make_room(&mut self) {
         let open = self.bank.cases.iter().filter(|case| !case.run.has_ended);
         let has_unjudged_order = open.flat_map(|case| &case.wanted).any(|order| !self.bank.policy.can_judge(order));
@@ -120,6 +120,7 @@ impl Swarm {
                 limit.when_full = WhenFull::AskGroup(DIRECTORS);
             }
         }
+        self.bank.policy.maximum = None;
         self.bind().await;
         self.confirm_limits().await;
     }

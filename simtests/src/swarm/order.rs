@@ -111,6 +111,10 @@ impl Order {
         Self { spelling: dice().of(&spellings), purpose: dice().of(&WORDINGS).to_owned(), ..self.clone() }
     }
 
+    pub fn other_account(&self) -> &'static str {
+        ACCOUNTS.into_iter().find(|other| *other != self.account).expect("several accounts")
+    }
+
     /// Two equal payments for its invoice. They differ only until the server has resolved the reference.
     pub fn instalments(&self) -> [Self; 2] {
         [Link::BatchText, Link::BatchReference].map(|link| Self { link, ..self.clone() })

@@ -198,8 +198,17 @@ impl Swarm {
         );
         add(3, may(Feature::Skips) || page.asks("missing_result"), Button::Skip);
         add(3, may(Feature::ByHand), Button::ExecutedByHand);
-        add(3, may(Feature::ByHand) || lacks_proposal, Button::Complete);
+        // The previous feature level forgets a payment by hand without a proposal.
+        let may_complete = may(Feature::ByHand) && !(page.step() == ASSESS && self.bank.cases[case].has_old_start);
+        // Only a completion leaves a call that did not happen without a retry.
+        let has_denied_call = self.bank.entries_of(case).last().is_some_and(|entry| entry.is_denied);
+        add(
+            if may(Feature::Maximum) && has_denied_call { 16 } else { 3 },
+            may_complete || lacks_proposal,
+            Button::Complete,
+        );
         add(1, may(Feature::Cancellation) && dice().percent(30), Button::Fail);
+        add(1, may(Feature::Maximum) && page.step() == ASSESS, Button::Fail);
         add(8, page.asks("restored_run"), Button::Confirm);
         for call in if is_about_call { page.calls().await } else { Vec::new() } {
             let number = CallNumber::new(&call.step, call.call);

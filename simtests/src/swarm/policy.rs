@@ -1,4 +1,4 @@
-//! The process of a seed, and its rules. Only the limits and `valid_for` change.
+//! The process of a seed, and its rules. Only the limits, the maximum and `valid_for` change.
 //!
 //! A run goes from `assess` through the approvals that its sum needs to `pay`. A review can follow, and send it back to either step.
 //! With [two routes](super::way), the run begins at `choose`, and a review sends it back there.
@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::calendar::{HOUR_MS, Weekend};
 use super::features::{Feature, Features};
 use super::limit::{self, Limit, by_currency};
+use super::maximum::Maximum;
 use super::order::{Currency, EUR, ISK, JPY, KWD, LOT, Order};
 use super::people::REQUESTER;
 use super::way::{Route, TOOLS};
@@ -53,6 +54,7 @@ pub struct Policy {
     /// The currencies whose minor units the rule knows. If that is only the euro, the rule names its code.
     pub currencies: &'static [Currency],
     pub limits: Vec<Limit>,
+    pub maximum: Option<Maximum>,
     /// The present `valid_for`.
     pub valid_ms: Option<i64>,
 }
@@ -98,6 +100,7 @@ impl Policy {
             trusts_requester: dice().percent(30),
             currencies: dice().of(&[&[EUR][..], &[EUR], &[EUR, JPY, KWD], &[EUR, JPY, ISK]]),
             limits: names.into_iter().map(|name| Limit::generate(name, weekend)).collect(),
+            maximum: features.has(Feature::Maximum).then(Maximum::generate),
             valid_ms: features.has(Feature::Expiry).then_some(SHORT_VALIDITY_MS),
         }
     }
@@ -256,6 +259,9 @@ impl Policy {
         }
         for limit in &self.limits {
             rule["limits"][limit.name] = limit.to_json(self.currencies);
+        }
+        if let Some(maximum) = self.maximum {
+            maximum.add_to(&mut rule, self.currencies);
         }
         if self.features.has(Feature::Corrections) {
             rule["correctable"] = json!(["/amount", "/iban", "/invoice"]);

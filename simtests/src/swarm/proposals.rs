@@ -10,7 +10,7 @@ use super::way::{Route, TOOLS, Way};
 use super::{Swarm, requests};
 use crate::clients::payments::claim::work;
 use crate::dice::dice;
-use crate::invariants::{backtests, consents, progress};
+use crate::invariants::{backtests, consents, maximums, progress};
 use crate::report;
 
 impl Swarm {
@@ -19,46 +19,55 @@ impl Swarm {
         let tool = if keeps_tool { self.bank.cases[case].way.tool } else { dice().of(self.bank.policy.tools()) };
         let way = Way { tool, route };
         self.bank.cases[case].way = way;
-        let orders = self.next_proposal(case);
-        self.bank.mark(Feature::SecondTool, orders.iter().filter(|_| tool != TOOLS[0]));
-        self.bank.mark(Feature::SecondRoute, orders.iter().filter(|_| route == Route::Second));
+        let mut orders = self.next_proposal(case);
+        self.mark_proposal(&orders, way);
+        while !orders.is_empty() {
+            propose_each(claim, &orders, way).await;
+            if dice().percent(30) {
+                progress::check_repeated_claim(claim.view, requests::call(claim.request).await);
+            }
+            if self.submit_list(case, claim, &orders, way).await {
+                return self.bank.cases[case].run.begin_round(orders, way);
+            }
+            maximums::check_refusal(&self.bank, case, way, &orders);
+            claim.send("quorate_withdraw_action", json!({})).await.expect("an agent withdraws its proposals");
+            orders.pop();
+        }
+        claim.escalate("The maximum leaves no room for a payment.").await;
+    }
+
+    fn mark_proposal(&mut self, orders: &[Order], way: Way) {
         let has_other_instalment = |order: &&Order| orders.iter().any(|other| other.is_other_instalment(order));
         self.bank.mark(Feature::Instalments, orders.iter().filter(has_other_instalment));
-        let pin = json!({ "type": "string", "format": "password" });
-        let mut definition = json!({ "inputSchema": { "type": "object", "properties": { "pin": pin } } });
-        if claim.view["extensions"]["tools"]["actions"]["bindsDestinations"] == true {
-            definition["destination"] = DESTINATIONS[0].into();
+        for (feature, has_acted) in [
+            (Feature::SecondTool, way.tool != TOOLS[0]),
+            (Feature::SecondRoute, way.route == Route::Second),
+            (Feature::Maximum, self.bank.policy.maximum.is_some()),
+        ] {
+            self.bank.mark(feature, orders.iter().filter(|_| has_acted));
         }
-        let mut previous = None;
-        for order in &orders {
-            let fields = json!({
-                "tool": tool, "arguments": order.arguments(previous), "try": 1, "program": false,
-                "schema": SCHEMA, "definition": definition,
-            });
-            let answer = claim.send("quorate_begin_call", fields).await.expect("no rule refuses a proposal");
-            previous = answer["proposed"]["action"].as_u64().and_then(|number| number.try_into().ok());
-            report::note(format_args!("the agent of {} proposes {order:?} as action {previous:?}, {way:?}", claim.run));
-        }
-        if dice().percent(30) {
-            progress::check_repeated_claim(claim.view, requests::call(claim.request).await);
-        }
-        self.bank.cases[case].run.begin_round(orders, way);
+    }
+
+    /// Takes the shortest route that the server accepts. Returns false if the list exceeds a maximum.
+    async fn submit_list(&self, case: usize, claim: &Claim, orders: &[Order], way: Way) -> bool {
         for (route, approvals) in self.bank.policy.routes() {
             let next = way.route.step(route);
             let Err(refusal) = requests::call(claim.write("submit", work(1, Some(&next)))).await else {
-                let run = &self.bank.cases[case].run;
-                if run.proposals == 1 && way == Way::default() && dice().percent(30) {
-                    backtests::check(&self.bank.policy, claim.run, &claim.view["data"], &run.orders, route);
+                if self.bank.cases[case].run.proposals == 0 && way == Way::default() && dice().percent(30) {
+                    backtests::check(&self.bank.policy, claim.run, &claim.view["data"], orders, route);
                 }
-                return;
+                return true;
             };
             report::note(format_args!("{} may not go to {route}: {}", claim.run, refusal["issues"]));
-            consents::check_refused_route(&self.bank, case, approvals);
+            if refusal["issues"].to_string().contains("Withdraw an action") {
+                return false;
+            }
+            consents::check_refused_route(&self.bank, case, orders, approvals);
         }
         panic!("{} can take no route", claim.run);
     }
 
-    /// An agent that tries again can use other words, drop an invoice that it takes for paid, or find a further one.
+    /// An agent that tries again can use other words or another account, drop an invoice that it takes for paid, or find a further one.
     fn next_proposal(&mut self, case: usize) -> Vec<Order> {
         let is_again = self.proposed_cases.replace(case).is_some();
         let mut wanted = self.bank.cases[case].wanted.clone();
@@ -69,6 +78,10 @@ impl Swarm {
         let has_lost_payment = self.bank.entries_of(case).any(|entry| entry.is_lost && entry.is_paid);
         let may_reword = self.bank.has(Feature::Rewording) || has_lost_payment;
         for order in &mut wanted {
+            let last_call = self.bank.entries_of(case).filter(|it| it.is_call() && it.order == *order).last();
+            if self.bank.has(Feature::Maximum) && last_call.is_some_and(|call| call.is_denied) && dice().percent(80) {
+                order.account = order.other_account();
+            }
             if is_again && may_reword && dice().percent(60) {
                 *order = order.reworded();
                 self.bank.mark(Feature::Rewording, [&*order]);
@@ -89,5 +102,23 @@ impl Swarm {
             }
         }
         wanted
+    }
+}
+
+async fn propose_each(claim: &Claim, orders: &[Order], way: Way) {
+    let pin = json!({ "type": "string", "format": "password" });
+    let mut definition = json!({ "inputSchema": { "type": "object", "properties": { "pin": pin } } });
+    if claim.view["extensions"]["tools"]["actions"]["bindsDestinations"] == true {
+        definition["destination"] = DESTINATIONS[0].into();
+    }
+    let mut previous = None;
+    for order in orders {
+        let fields = json!({
+            "tool": way.tool, "arguments": order.arguments(previous), "try": 1, "program": false,
+            "schema": SCHEMA, "definition": definition,
+        });
+        let answer = claim.send("quorate_begin_call", fields).await.expect("no rule refuses a proposal");
+        previous = answer["proposed"]["action"].as_u64().and_then(|number| number.try_into().ok());
+        report::note(format_args!("the agent of {} proposes {order:?} as action {previous:?}, {way:?}", claim.run));
     }
 }
