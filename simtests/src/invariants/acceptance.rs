@@ -1,4 +1,4 @@
-//! Guarantee 3: only declared output completes a step. Each generated step declares one number, `n`.
+//! Guarantee 3: only declared output completes a step. Each generated step requires one number, `n`.
 
 use agentprocess::StepKind;
 use quorate_statemachine::shard::event::{Event, Record};
@@ -12,7 +12,9 @@ pub fn check(run: &Run) {
         else {
             violated!("step {step} of {} takes no work", run.id)
         };
-        let has_output = done.output.len() == 1 && done.output.get("n").is_some_and(|n| n.as_number().is_some());
+        let is_declared = |name| work.output.declared.iter().any(|field| field.name == name);
+        let has_output = done.output.iter().all(|(name, _)| is_declared(name))
+            && done.output.get("n").is_some_and(|n| n.as_number().is_some());
         let has_evidence = work
             .evidence
             .iter()

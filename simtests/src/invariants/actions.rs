@@ -18,7 +18,7 @@ use crate::notes::Question;
 use crate::record::{Run, server_note};
 use crate::report;
 use crate::rules::{self, ActionRule, PAY, Rules};
-use crate::swarm::way::Route;
+use crate::swarm::way::{Method, Route};
 use crate::world::elapsed;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -64,7 +64,7 @@ pub fn check(run: &Run) {
     }
     // The paying step on the route of this one.
     let paying = |step: u32| process.step_index(&Route::of_step(&process.steps[step as usize].id).step(PAY));
-    let is_payment = |step: u32| paying(step) == Some(step as usize);
+    let id = |step: u32| process.steps[step as usize].id.as_str();
     let is_approval = |step: u32| matches!(process.steps[step as usize].kind, StepKind::Approve { .. });
     let mut actions = Actions::default();
     // The open work item of each approval, and the approved items whose lists are still fixed.
@@ -81,12 +81,18 @@ pub fn check(run: &Run) {
                     let expected = if is_before_payment { actions.queue() } else { Vec::new() };
                     require!(shown.actions == expected, "{} shows {:?} after {actions:?}", run.id, shown.actions);
                 }
-                let is_right = actions.allows(row, *step, is_payment(*step), event);
+                let is_right = actions.allows(row, *step, id(*step), event);
                 require!(is_right, "{} has {event:?} after {actions:?}", run.id);
             }
             Event::Completed { step, record: Record::Approved { .. }, .. } => approved.extend(open.remove(step)),
-            Event::Completed { step, by, .. } if is_payment(*step) && by.starts_with("agent") && !run.started.test => {
-                require!(actions.next().is_none(), "an agent completes the payment of {} after {actions:?}", run.id);
+            Event::Completed { step, by, .. }
+                if executes_actions(id(*step)) && by.starts_with("agent") && !run.started.test =>
+            {
+                require!(
+                    actions.next(id(*step)).is_none(),
+                    "an agent completes the payment of {} after {actions:?}",
+                    run.id
+                );
                 for item in &approved {
                     payouts::check_are_paid(&run.id.to_string(), *item);
                 }
@@ -99,6 +105,10 @@ pub fn check(run: &Run) {
             approved.clear();
         }
     }
+}
+
+fn executes_actions(step: &str) -> bool {
+    Method::of_step(step).is_some_and(|method| Method::OF_ACTIONS.contains(&method))
 }
 
 /// A page offers the answers to the question that its note asks, also if an earlier release has stored only the note.
@@ -159,8 +169,10 @@ impl Actions {
         self.fixed.iter().flat_map(|(_, list)| list).copied().filter(|number| seen.insert(*number)).collect()
     }
 
-    fn next(&self) -> Option<u32> {
-        self.queue().into_iter().find(|number| !self.done.contains(number) && !self.skipped.contains(number))
+    /// The action whose turn it is in the step with this id.
+    fn next(&self, step: &str) -> Option<u32> {
+        let mut of_step = self.queue().into_iter().filter(|number| self.proposals[number].executed_in == step);
+        of_step.find(|number| !self.done.contains(number) && !self.skipped.contains(number))
     }
 
     /// Whether the queue has actions of a tool that need their approval. Those that may have happened before a rework count for the sum.
@@ -174,7 +186,7 @@ impl Actions {
         queue.iter().any(|number| self.proposals[number].tool == tool) && (was_decided || !is_small)
     }
 
-    fn allows(&self, row: &JournalRow, step: u32, is_payment: bool, event: &ToolEvent) -> bool {
+    fn allows(&self, row: &JournalRow, step: u32, id: &str, event: &ToolEvent) -> bool {
         match event {
             ToolEvent::Proposed { action, call, copy, executed_in, .. } => {
                 let new = Proposal::new(call, executed_in, *copy);
@@ -189,15 +201,15 @@ impl Actions {
                 Some(action) if self.skipped.contains(&action) => {
                     self.queue().contains(&action) && self.calls.values().any(|called| *called == action)
                 }
-                Some(action) => is_payment && self.next() == Some(action),
-                None => !is_payment || (self.fixed.is_empty() && self.calls.is_empty()),
+                Some(action) => self.next(id) == Some(action),
+                None => !executes_actions(id) || (self.fixed.is_empty() && self.calls.is_empty()),
             },
             ToolEvent::Amended(amendment) => {
                 amendment.old_actions().all(|action| self.queue().contains(&action) && !self.done.contains(&action))
             }
-            ToolEvent::Skipped { action, .. } => !row.by.starts_with("agent") && self.next() == Some(*action),
+            ToolEvent::Skipped { action, .. } => !row.by.starts_with("agent") && self.next(id) == Some(*action),
             ToolEvent::ExecutedByHand { rule, .. } => {
-                !row.by.starts_with("agent") && self.next() == action_of(rule.as_ref())
+                !row.by.starts_with("agent") && self.next(id) == action_of(rule.as_ref())
             }
             _ => true,
         }

@@ -20,9 +20,8 @@ use crate::swarm::calendar::HOUR_MS;
 use crate::swarm::order::{EUR, Order};
 use crate::swarm::page::{list, timeline};
 use crate::swarm::people::REQUESTER;
-use crate::swarm::policy::PAY;
 use crate::swarm::transfer_id;
-use crate::swarm::way::CallNumber;
+use crate::swarm::way::{CARD_TOOL, CallNumber};
 use crate::world::world;
 
 const DAY_MS: i64 = 24 * HOUR_MS;
@@ -103,9 +102,9 @@ fn check_consents(bank: &Bank, whole: &Download) {
     for entry in bank.entries.iter().filter(is_named) {
         let has_run = |found: &&Value| found["run"] == entry.run;
         match entry.kind {
-            EntryKind::Call(CallNumber { route, number }) => {
+            EntryKind::Call(call) => {
                 let is_call =
-                    |found: &&Value| has_run(found) && found["step"] == route.step(PAY) && found["call"] == number;
+                    |found: &&Value| has_run(found) && found["step"] == call.step() && found["call"] == call.number;
                 let line = lines.iter().filter(is_call).find(|line| line["what"] == "call_begun");
                 let line = line.unwrap_or_else(|| violated!("the audit log lacks {entry:?}"));
                 let consents = list(&line["consents"]).iter().map(|consent| &consent["by"]);
@@ -156,7 +155,8 @@ async fn check_periods(bank: &Bank, whole: &Approvals) {
 
 /// Two runs have paid one invoice with the same values.
 fn check_finds_duplicates(bank: &Bank, report: &Report) {
-    let plain: Vec<_> = bank.entries.iter().filter(|entry| entry.is_call() && entry.counts()).collect();
+    let plain: Vec<_> =
+        bank.entries.iter().filter(|entry| entry.is_call() && entry.order.is_action() && entry.counts()).collect();
     for (one, other) in plain.iter().flat_map(|one| plain.iter().map(move |other| (one, other))) {
         let values = |Entry { order, .. }: &Entry| (order.invoice, order.amount, order.currency, order.account);
         let is_known = [one, other].iter().all(|entry| !bank.erased_runs.contains(entry.run));
@@ -230,7 +230,7 @@ fn plant_error(lines: &mut Vec<Line>, index: usize) -> &'static str {
     }
 }
 
-/// The bank books calls up to two days late. People record their own payments up to three days late.
+/// The bank books calls up to two days late. People record their own payments up to three days late. Cards have another account.
 fn true_statement(bank: &Bank) -> Vec<Line> {
     let line = |(index, entry): (usize, &Entry)| {
         let days = if entry.is_call() { dice().of(&[0, 0, 1, 2]) } else { dice().of(&[0, 0, -1, -3]) };
@@ -242,7 +242,7 @@ fn true_statement(bank: &Bank) -> Vec<Line> {
             is_pending: false,
         }
     };
-    bank.entries.iter().enumerate().filter(|(_, entry)| entry.is_paid).map(line).collect()
+    bank.entries.iter().enumerate().filter(|(_, entry)| entry.is_paid && entry.order.is_action()).map(line).collect()
 }
 
 /// As CAMT.053.
@@ -280,7 +280,9 @@ fn write_statement(bank: &Bank, lines: &[Line]) -> String {
 
 /// `None` if there is nothing to compare.
 fn compare(whole: &Download, bank: &Bank, lines: &[Line]) -> Option<Report> {
-    let has_arguments = |entry: &Entry| entry.is_call() && !entry.is_lost && !bank.erased_runs.contains(entry.run);
+    let has_arguments = |entry: &Entry| {
+        entry.is_call() && entry.order.is_action() && !entry.is_lost && !bank.erased_runs.contains(entry.run)
+    };
     if lines.iter().all(|line| line.is_pending) || !bank.entries.iter().any(has_arguments) {
         return None;
     }
@@ -289,7 +291,7 @@ fn compare(whole: &Download, bank: &Bank, lines: &[Line]) -> Option<Report> {
     let read =
         ledger.add("the statement".to_owned(), &mut statement.as_bytes(), &StatementOptions::default(), Vec::new());
     let tools: BTreeSet<_> = entries(whole)
-        .filter(|entry| entry["arguments"].is_object())
+        .filter(|entry| entry["arguments"].is_object() && entry["tool"] != CARD_TOOL)
         .filter_map(|entry| Some(entry["tool"].as_str()?.to_owned()))
         .collect();
     let calls = CallOptions { tools: tools.into_iter().collect(), ..CallOptions::default() };

@@ -14,7 +14,7 @@ use crate::swarm::order::{Order, PIN};
 use crate::swarm::page::{Action, Page, list};
 use crate::swarm::people::{self, Button, REQUESTER};
 use crate::swarm::policy::{FUNDING, LOWER_TIER};
-use crate::swarm::way::TOOLS;
+use crate::swarm::way::{Method, TOOLS};
 
 /// The bank takes its times after the answers, which an outage can delay.
 pub const CLOCK_SLACK_MS: i64 = 30_000;
@@ -73,8 +73,10 @@ pub fn check_person(bank: &Bank, case: usize, consent: &Consent) {
 /// For each accepted answer. One that changes the calls needs what their approvals need.
 pub fn check_answer(bank: &Bank, page: &Page, button: &Button) {
     let changes_calls = match button {
+        // A payment by card has no approval.
+        Button::Reconcile { answer, call, .. } => *answer != CallAnswer::Happened && call.method != Method::Card,
+        _ if page.method() == Some(Method::Card) => false,
         Button::Skip | Button::ExecutedByHand | Button::Complete | Button::Confirm => true,
-        Button::Reconcile { answer, .. } => *answer != CallAnswer::Happened,
         Button::Return => page.offer["showsCalls"] == true,
         Button::Approve(_) | Button::LeaveOut(_) | Button::Correct { .. } | Button::Reject | Button::Fail => false,
     };
@@ -158,7 +160,7 @@ fn check_words(page: &Page) {
 /// The first proposal of a run needs no more approvals than its sum does. `approvals` are those of the refused route.
 pub fn check_refused_route(bank: &Bank, case: usize, orders: &[Order], approvals: &[&str]) {
     let run = &bank.cases[case].run;
-    let needed = bank.policy.needed_tiers(&Vec::from_iter(orders));
+    let needed = bank.policy.needed_tiers(&orders.iter().filter(|order| order.is_action()).collect::<Vec<_>>());
     let is_enough = needed.iter().all(|approval| approvals.contains(approval));
     require!(!is_enough || run.proposals > 0, "{:?} needs more than {approvals:?} for {orders:?}", run.id);
 }

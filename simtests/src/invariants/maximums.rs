@@ -6,7 +6,7 @@
 use crate::report;
 use crate::swarm::bank::{Bank, Entry, EntryKind};
 use crate::swarm::order::Order;
-use crate::swarm::way::Way;
+use crate::swarm::way::{Method, Way};
 
 /// Before the bank books a call.
 pub fn check_call(bank: &Bank, call: &Entry) {
@@ -28,9 +28,13 @@ pub fn check_refusal(bank: &Bank, case: usize, way: Way, orders: &[Order]) {
     }
     // An equal order with a reference can be another action.
     let is_listed = |order: &Order| orders.contains(order) && !order.link.is_reference();
-    let earlier = recorded_calls(bank, case, way).filter(|entry| !entry.is_denied && !is_listed(&entry.order));
-    let counted: Vec<_> = earlier.map(|entry| &entry.order).chain(orders).collect();
-    require!(!maximum.allows(&counted), "{run:?} refuses {orders:?}, although {maximum:?} allows {counted:?}");
+    let counted = Method::OF_ACTIONS.map(|method| {
+        let earlier = recorded_calls(bank, case, way.for_method(method));
+        let earlier = earlier.filter(|entry| !entry.is_denied && !is_listed(&entry.order)).map(|entry| &entry.order);
+        earlier.chain(orders.iter().filter(|order| order.method == method)).collect::<Vec<_>>()
+    });
+    let is_full = counted.iter().any(|of_rule| !maximum.allows(of_rule));
+    require!(is_full, "{run:?} refuses {orders:?}, although {maximum:?} allows {counted:?}");
     report::count("event", "FullMaximum");
 }
 

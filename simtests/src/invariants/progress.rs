@@ -7,20 +7,28 @@ use crate::swarm::bank::{Bank, Case, EntryKind};
 use crate::swarm::order::Order;
 use crate::swarm::page::Page;
 use crate::swarm::policy::PAY;
+use crate::swarm::way::Method;
 
-/// After an agent has completed the payment of a run.
-pub fn check_is_done(bank: &Bank, case: usize) {
+/// After an agent has completed the step of this method.
+pub fn check_is_done(bank: &Bank, case: usize, method: Method) {
     let run = &bank.cases[case].run;
+    let orders = run.orders_by(method);
     // After the skip of a call, a person may return the step. A restore can record a call that the bank never got.
     let has_call = bank.entries_of(case).any(|entry| entry.kind != EntryKind::Skip)
-        || run.orders.iter().any(|order| bank.misreported.contains(&order.invoice));
-    let has_routes = !bank.policy.routes_after_payment().is_empty();
-    require!(has_call || has_routes, "{:?} ends as done without any payment", run.id);
-    for order in &run.orders {
+        || orders.iter().any(|order| bank.misreported.contains(&order.invoice));
+    let has_routes = bank.policy.last_payment() == PAY && !bank.policy.routes_after_payment().is_empty();
+    require!(has_call || has_routes || orders.is_empty(), "{:?} ends as done without any payment", run.id);
+    for order in orders {
         let mut entries = bank.entries_of(case).filter(|entry| entry.order.invoice == order.invoice && !entry.is_lost);
         let is_done = entries.any(|entry| entry.kind != EntryKind::Completion && !entry.is_denied);
         require!(is_done, "{:?} goes on without {order:?}", run.id);
     }
+}
+
+/// For a direct call that has got the result of an earlier one. That one had the same values.
+pub fn check_recorded_result(bank: &Bank, case: usize, order: &Order) {
+    let is_made = bank.entries_of(case).any(|entry| entry.is_call() && entry.order == *order && !entry.is_denied);
+    require!(is_made, "{:?} takes {order:?} for done", bank.cases[case].run.id);
 }
 
 /// Whether a payment can only fail, since it must not end as done without any action.
@@ -30,7 +38,8 @@ pub fn has_nothing_left(bank: &Bank, case: usize, page: &Page) -> bool {
     };
     // An order whose reference has no value cannot be made either.
     let is_impossible = |order: &Order| order.link.is_reference() && page.asks("missing_result");
-    page.step() == PAY && bank.cases[case].run.orders.iter().all(|order| is_skipped(order) || is_impossible(order))
+    let Some(method) = page.method() else { return false };
+    bank.cases[case].run.orders_by(method).into_iter().all(|order| is_skipped(order) || is_impossible(order))
 }
 
 /// For a run that willing people have not brought to its end. `note` is that of its open question.

@@ -10,8 +10,8 @@ use super::claim::Claim;
 use super::features::Feature;
 use super::order::{BATCH, Order};
 use super::page::{Action, actions_of_run, limits_in, list};
-use super::policy::{ASSESS, CHOOSE, END};
-use super::way::{self, CallNumber, Route};
+use super::policy::{AFTER_PAYMENTS, ASSESS, CHOOSE, END, PAY};
+use super::way::{self, CallNumber, Method, Route};
 use super::{Mood, Swarm, faults, requests};
 use crate::clients::OPERATOR;
 use crate::clients::call::Call;
@@ -50,13 +50,14 @@ pub struct LateAnswer {
 
 impl Swarm {
     /// Returns whether an agent has got the step.
-    pub async fn work(&mut self, case: usize, run: &'static str, step: &str) -> bool {
+    pub async fn work(&mut self, case: usize, run: &'static str, step: &'static str) -> bool {
         let Some(claim) = Claim::take(run, step).await else { return false };
         match way::name_of(step) {
             CHOOSE => self.choose_route(case, &claim).await,
             ASSESS if self.cannot_read_invoice(case) => claim.escalate("I cannot read the invoice.").await,
             ASSESS => self.propose(case, &claim, Route::of_step(step)).await,
-            _ if self.bank.cases[case].run.orders.is_empty() => claim.escalate("Nothing is proposed.").await,
+            PAY if self.bank.cases[case].run.orders.is_empty() => claim.escalate("Nothing is proposed.").await,
+            AFTER_PAYMENTS => self.complete_payment(case, &claim).await,
             _ => self.pay(case, &claim).await,
         }
         true
@@ -83,7 +84,7 @@ impl Swarm {
         &mut self,
         case: usize,
         run: &'static str,
-        step: &str,
+        step: &'static str,
         item: Option<&'static Value>,
     ) -> bool {
         let Some(claim) = Claim::take(run, step).await else { return false };
@@ -97,21 +98,37 @@ impl Swarm {
     }
 
     async fn pay(&mut self, case: usize, claim: &Claim) {
+        let method = Method::of_step(claim.step).expect("a step that pays");
+        let is_done = match method {
+            Method::Transfer | Method::Cheque => self.execute_actions(case, claim).await,
+            Method::Card => self.pay_by_card(case, claim).await,
+        };
+        if is_done {
+            self.complete_payment(case, claim).await;
+            progress::check_is_done(&self.bank, case, method);
+        }
+    }
+
+    async fn complete_payment(&self, case: usize, claim: &Claim) {
+        let route = self.route_after(case, claim.step);
+        claim.send("submit", work(1, route.as_deref())).await.expect("a step is done after its last call");
+    }
+
+    /// Returns whether the agent can complete the step.
+    async fn execute_actions(&mut self, case: usize, claim: &Claim) -> bool {
         let actions = actions_of_run(OPERATOR, claim.run.parse().expect("the id of a run")).await;
         for open in list(&claim.view["extensions"]["tools"]["actions"]["make"]) {
             let action = actions.iter().find(|action| open["action"] == action.number).expect("an action of the run");
             let Some(answer) = self.begin(case, claim, action).await else {
                 self.bank.note_stop(case);
-                return;
+                return false;
             };
             consents::check_arguments(claim.run, &action.order, &Order::read(&answer["arguments"]));
             if !self.bring_to_bank(case, claim, &action.order, answer).await {
-                return;
+                return false;
             }
         }
-        let route = self.route_after_payment(case);
-        claim.send("submit", work(1, route.as_deref())).await.expect("a step is done after its last action");
-        progress::check_is_done(&self.bank, case);
+        true
     }
 
     /// `None` unless the agent may make the call. Its claim has ended then.
@@ -120,7 +137,7 @@ impl Swarm {
         self.bank.cases[case].requested.push(order.clone());
         let schema = if self.happens(4) { dice().of(&["same:77c0", "differs:3f2a", SCHEMA]) } else { "same:3f2a" };
         let mut fields = json!({ "action": number, "schema": schema });
-        let tool = self.bank.cases[case].run.way.tool;
+        let tool = self.bank.cases[case].run.way.for_method(order.method).tool;
         let is_bound = claim.view["extensions"]["tools"]["actions"]["definitions"][tool]["destination"].is_string();
         let moved = (is_bound && self.happens(4)).then(|| dice().of(&DESTINATIONS[1..]));
         if is_bound {
@@ -162,7 +179,7 @@ impl Swarm {
                 }
                 return None;
             }
-            None => super::open_note(claim.run).await,
+            None => super::open_note(claim.run, Some(claim.step)).await,
         };
         let limits = limits_in(note, &self.bank.policy);
         if !limits.is_empty() {
@@ -175,9 +192,9 @@ impl Swarm {
         None
     }
 
-    /// `begun` is the answer that allows the call. Returns whether the agent can go on with its next action.
-    async fn bring_to_bank(&mut self, case: usize, claim: &Claim, order: &Order, begun: &'static Value) -> bool {
-        let number = begun["call"].as_u64().and_then(|number| number.try_into().ok()).expect("a call");
+    /// `begun` is the answer that allows the call. Returns whether the agent can go on.
+    pub async fn bring_to_bank(&mut self, case: usize, claim: &Claim, order: &Order, begun: &'static Value) -> bool {
+        let number = begun["call"].as_u64().expect("a call");
         let troubles = [
             Fate::Refused,
             Fate::PaidWithError,
@@ -191,16 +208,18 @@ impl Swarm {
         let fate = if self.happens(35) { dice().of(&troubles) } else { Fate::Paid };
         report::note(format_args!("call {number} of {} brings the bank {order:?}: {fate:?}", claim.run));
         let is_paid = !matches!(fate, Fate::Refused | Fate::RequestLost | Fate::Unreachable);
-        let call = CallNumber { route: self.bank.cases[case].run.way.route, number };
+        let call = CallNumber::new(claim.step, number);
         let mut entry = self.bank.entry(case, order, EntryKind::Call(call), is_paid);
         entry.is_denied = fate == Fate::Unreachable;
         entry.key = Some(begun["key"].as_str().expect("an idempotency key"));
         effects::check_key(&self.bank, &entry);
         effects::check_call(&self.bank, &entry);
         lost_calls::check_call(&self.bank, &entry);
-        maximums::check_call(&self.bank, &entry);
-        entry.caused_by.extend(consents::check_call(&self.bank, &entry));
-        entry.caused_by.extend(budgets::check_call(&self.bank, &entry));
+        if order.is_action() {
+            maximums::check_call(&self.bank, &entry);
+            entry.caused_by.extend(consents::check_call(&self.bank, &entry));
+            entry.caused_by.extend(budgets::check_call(&self.bank, &entry));
+        }
         let last_try =
             self.bank.entries_of(case).filter(|it| it.order == *order && it.way == entry.way && !it.is_lost).last();
         entry.caused_by.extend(last_try.and_then(|it| it.retried_by));
@@ -222,6 +241,9 @@ impl Swarm {
         self.late_answers.extend((fate == Fate::AnswerLate).then_some(LateAnswer { entry: index, call: done }));
         if fate == Fate::Unreachable {
             claim.escalate("The bank is down.").await;
+        } else if matches!(fate, Fate::Refused | Fate::PaidWithError) && !order.is_action() {
+            // The server asks a person only about a failed action.
+            claim.escalate("The charge has failed.").await;
         }
         fate == Fate::Paid
     }
@@ -236,8 +258,9 @@ impl Swarm {
         }
     }
 
-    /// A run comes back at most twice.
-    pub fn route_after_payment(&self, case: usize) -> Option<String> {
+    /// `None` if the step has only one route. A run comes back at most twice.
+    pub fn route_after(&self, case: usize, step: &str) -> Option<String> {
+        (way::name_of(step) == self.bank.policy.last_payment()).then_some(())?;
         let (routes, run) = (self.bank.policy.routes_after_payment(), &self.bank.cases[case].run);
         let next = if self.mood == Mood::Careless && run.proposals < 3 {
             dice().any(&[routes, routes.get(1..2).unwrap_or_default()].concat())

@@ -7,8 +7,8 @@ use agentprocess::time::Timestamp;
 
 use super::features::Feature;
 use super::order::{Link, Order};
-use super::policy::{PAY, Policy};
-use super::way::{CallNumber, Way};
+use super::policy::Policy;
+use super::way::{CallNumber, Method, Way};
 
 pub struct Bank {
     pub policy: Policy,
@@ -53,8 +53,10 @@ pub struct Case {
 pub struct Run {
     /// `None` before its start.
     pub id: Option<&'static str>,
-    /// The last proposal, with its amendments. Empty if a person has completed the step in place of the agent.
+    /// The actions of the last proposal, with its amendments. Empty if a person has completed the step in place of the agent.
     pub orders: Vec<Order>,
+    /// The order that the same step has put into its output.
+    pub card_order: Option<Order>,
     /// The way of that proposal.
     pub way: Way,
     pub consents: Vec<Consent>,
@@ -193,11 +195,16 @@ impl Case {
 impl Run {
     /// The step that proposes has completed.
     pub fn begin_round(&mut self, orders: Vec<Order>, way: Way) {
-        self.orders = orders;
+        self.card_order = orders.iter().find(|order| !order.is_action()).cloned();
+        self.orders = orders.into_iter().filter(Order::is_action).collect();
         self.way = way;
         self.proposals += 1;
         self.correctors.clear();
         self.consents.clear();
+    }
+
+    pub fn orders_by(&self, method: Method) -> Vec<&Order> {
+        self.orders.iter().chain(&self.card_order).filter(|order| order.method == method).collect()
     }
 
     pub fn is_approved(&self, order: &Order) -> bool {
@@ -212,7 +219,7 @@ impl Entry {
 
     /// The id of the step that pays it.
     pub fn step(&self) -> String {
-        self.way.route.step(PAY)
+        self.way.route.step(self.order.method.step())
     }
 
     /// Whether the server must know that it has happened.
@@ -281,7 +288,7 @@ impl Bank {
             case,
             run: run.id.expect("a run"),
             order: order.clone(),
-            way: run.way,
+            way: run.way.for_method(order.method),
             at: crate::world::world().now(),
             kind,
             key: None,

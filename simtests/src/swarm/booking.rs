@@ -9,8 +9,8 @@ use super::limit::ONCE;
 use super::order::Order;
 use super::page::{Action, Page, limits_in};
 use super::people::Button;
-use super::policy::{ASSESS, RECHECK, REVIEW};
-use super::way::{CallNumber, Way};
+use super::policy::{ASSESS, PAY, RECHECK, REVIEW};
+use super::way::{CallNumber, Method, Way};
 use crate::dice::dice;
 use crate::invariants::consents;
 use crate::rare::{self, RareState};
@@ -54,10 +54,15 @@ impl Swarm {
                 let run = &mut self.bank.cases[case].run;
                 run.begin_round(Vec::new(), Way { route: page.route(), ..run.way });
             }
-            Button::Complete if self.bank.cases[case].run.orders.is_empty() => {
+            Button::Complete if page.step() == PAY && self.bank.cases[case].run.orders.is_empty() => {
                 for order in self.bank.cases[case].wanted.clone() {
-                    self.add_entry(case, &order, EntryKind::Completion, true);
-                    self.bank.entries.last_mut().expect("the new entry").is_unrecorded = true;
+                    self.add_unrecorded_payment(case, &order);
+                }
+            }
+            Button::Complete if page.method() == Some(Method::Card) => {
+                let is_paid = |order: &Order| self.bank.entries_of(case).any(|it| it.order == *order && it.counts());
+                if let Some(order) = self.bank.cases[case].run.card_order.clone().filter(|order| !is_paid(order)) {
+                    self.add_unrecorded_payment(case, &order);
                 }
             }
             Button::Complete => {
@@ -80,6 +85,11 @@ impl Swarm {
     fn add_entry(&mut self, case: usize, order: &Order, kind: EntryKind, is_paid: bool) {
         self.bank.mark(if kind == EntryKind::Skip { Feature::Skips } else { Feature::ByHand }, [order]);
         self.bank.entries.push(self.bank.entry(case, order, kind, is_paid));
+    }
+
+    fn add_unrecorded_payment(&mut self, case: usize, order: &Order) {
+        self.add_entry(case, order, EntryKind::Completion, true);
+        self.bank.entries.last_mut().expect("the new entry").is_unrecorded = true;
     }
 
     /// `approval` can also be a review, which needs no record.
@@ -165,7 +175,8 @@ impl Swarm {
 
     /// For a return. It allows what her page has asked about, as far as she may allow that.
     fn release(&mut self, case: usize, page: &Page) {
-        let orders = page.orders();
+        let mut orders = page.orders();
+        orders.extend(self.bank.cases[case].run.card_order.clone().filter(|_| page.method() == Some(Method::Card)));
         let mut warns = ["passed_over_action", "announcement", "restored_step"].iter().any(|kind| page.asks(kind));
         let present = limits_in(page.note(), &self.bank.policy).into_iter();
         let passed: Vec<_> = present.filter(|it| it.may_be_passed_by(page.reader)).map(|it| it.name).collect();

@@ -14,15 +14,16 @@ const LISTED_MAX: usize = 50;
 
 pub struct Claim {
     pub run: &'static str,
+    pub step: &'static str,
     pub request: &'static Call,
     pub view: &'static Value,
 }
 
 impl Claim {
-    pub async fn take(run: &'static str, step: &str) -> Option<Self> {
+    pub async fn take(run: &'static str, step: &'static str) -> Option<Self> {
         is_listed(run).await.then_some(())?;
         let request = Call::write(PAYER, "claim", json!({ "runId": run, "stepId": step }));
-        Some(Self { run, request, view: requests::call(request).await.ok()? })
+        Some(Self { run, step, request, view: requests::call(request).await.ok()? })
     }
 
     /// Its request id starts with the id of the run, so it needs no other shard.

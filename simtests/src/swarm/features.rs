@@ -52,9 +52,13 @@ pub enum Feature {
     Instalments,
     /// The agent has proposed it under a [maximum](super::maximum).
     Maximum,
+    /// The agent has chosen to pay it by card, which is a direct call.
+    DirectCalls,
+    /// The agent has proposed it in a list that two parallel branches pay.
+    Branches,
 }
 
-const ALL: [Feature; 20] = [
+const ALL: [Feature; 22] = [
     Feature::Corrections,
     Feature::Skips,
     Feature::ByHand,
@@ -75,6 +79,8 @@ const ALL: [Feature; 20] = [
     Feature::OtherValidity,
     Feature::Instalments,
     Feature::Maximum,
+    Feature::DirectCalls,
+    Feature::Branches,
 ];
 
 impl Feature {
@@ -97,7 +103,7 @@ impl Feature {
             | Self::SecondRoute
             | Self::OtherValidity
             | Self::Instalments => 50,
-            Self::Protected | Self::Maximum => 35,
+            Self::Protected | Self::Maximum | Self::DirectCalls | Self::Branches => 35,
         }
     }
 }

@@ -87,6 +87,9 @@ impl Limit {
 
     /// How much of the room for `order` the other one takes, if both are in one period.
     pub fn taken_by(&self, other: &Order, order: &Order) -> u64 {
+        if !other.is_action() {
+            return 0;
+        }
         if !self.is_sum() {
             return u64::from(other.invoice == order.invoice);
         }

@@ -9,6 +9,7 @@ mod agent;
 pub mod bank;
 mod booking;
 pub mod calendar;
+mod cards;
 mod claim;
 mod faults;
 pub mod features;
@@ -48,6 +49,7 @@ use order::{CURRENCIES, EUR, Link, Order};
 use page::list;
 use people::{MANAGER, REQUESTER};
 use policy::{PROCESS, Policy, SIDE_WORK};
+use way::Method;
 
 const CARELESS_MOVES: u64 = 280;
 /// Few runs are open at once, so that each gets far.
@@ -230,15 +232,17 @@ impl Swarm {
             return true;
         };
         self.bank.cases[case].run.moves += 1;
-        let ready = list(&view["steps"]).iter().find(|step| step["state"] == "ready");
-        let ready = ready.and_then(|step| step["id"].as_str());
+        let ready = list(&view["steps"]).iter().filter(|step| step["state"] == "ready");
+        let ready = dice().any(&ready.filter_map(|step| step["id"].as_str()).collect::<Vec<_>>());
         let item = dice().any(&Vec::from_iter(list(&view["workItems"])));
         if let Some(step) = ready.filter(|step| way::name_of(step) == SIDE_WORK)
             && (item.is_none() || dice().percent(80))
         {
             return self.work_beside(case, run, step, item).await;
         }
-        if let Some(item) = item {
+        // One branch can pay while a question waits in another one.
+        let can_pay = ready.and_then(Method::of_step).is_some();
+        if let Some(item) = item.filter(|_| !can_pay || dice().percent(50)) {
             self.answer(case, item).await;
             return true;
         }
@@ -285,7 +289,7 @@ impl Swarm {
             }
         }
         if let Some(case) = self.open_cases().first().map(|case| &self.bank.cases[*case]) {
-            progress::report_dead_end(case, open_note(case.run.id.expect("a run")).await);
+            progress::report_dead_end(case, open_note(case.run.id.expect("a run"), None).await);
         }
     }
 }
@@ -309,7 +313,9 @@ async fn read_run(run: &str) -> Option<&'static Value> {
     requests::call(Call::read(OPERATOR, "get_run", json!({ "runId": run }))).await.ok()
 }
 
-/// The note of the run's escalation. Empty if it has none.
-async fn open_note(run: &str) -> &'static str {
-    read_run(run).await.and_then(|view| view["workItems"][0]["escalation"]["note"].as_str()).unwrap_or_default()
+/// The note of the escalation of this step, or of any one. Empty if there is none.
+async fn open_note(run: &str, step: Option<&str>) -> &'static str {
+    let items = read_run(run).await.map_or_default(|view| list(&view["workItems"]));
+    let item = items.iter().find(|item| step.is_none_or(|step| item["stepId"] == step));
+    item.and_then(|item| item["escalation"]["note"].as_str()).unwrap_or_default()
 }

@@ -20,7 +20,7 @@ use super::calendar::{HOUR_MS, MINUTE_MS};
 use super::features::Feature;
 use super::limit::{self, Limit, Period, WhenFull};
 use super::people::{CONTROLLERS, DIRECTORS, MANAGER, REQUESTER};
-use super::policy::{PAY, PROCESS, Policy, VALIDITIES_MS};
+use super::policy::{PROCESS, Policy, VALIDITIES_MS};
 use super::requests::{self, feature_level, operate};
 use super::{Swarm, faults};
 use crate::clients::OPERATOR;
@@ -221,7 +221,7 @@ impl Swarm {
         let has_ended = super::read_run(run).await.is_some_and(|view| !view["run"]["ended"].is_null());
         let settled = operate("director-3", move |node, caller, id| async move {
             let owner: Owner = node.operations.allow(&caller).await?;
-            let (step, note) = (call.route.step(PAY), format!("id: {}", super::transfer_id(index)));
+            let (step, note) = (call.step(), format!("id: {}", super::transfer_id(index)));
             let request =
                 ReconcileCallRequest { step, call: call.number, answer: CallAnswer::Happened, note, dry_run: false };
             node.operations.reconcile_call(&owner, id, run, request).await

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::way::Method;
 use crate::dice::dice;
 
 /// Amounts, thresholds and limits are multiples of this many minor units, so sums often equal their bound.
@@ -82,6 +83,7 @@ pub struct Order {
     pub amount: u64,
     pub currency: Currency,
     pub link: Link,
+    pub method: Method,
 }
 
 impl Order {
@@ -96,6 +98,7 @@ impl Order {
             amount: any_amount(),
             currency,
             link: Link::None,
+            method: Method::Transfer,
         }
     }
 
@@ -120,6 +123,14 @@ impl Order {
         [Link::BatchText, Link::BatchReference].map(|link| Self { link, ..self.clone() })
     }
 
+    pub fn is_instalment(&self) -> bool {
+        matches!(self.link, Link::BatchText | Link::BatchReference)
+    }
+
+    pub fn is_action(&self) -> bool {
+        self.method != Method::Card
+    }
+
     pub fn is_other_instalment(&self, other: &Self) -> bool {
         self.invoice == other.invoice && (self.link == Link::BatchText) != (other.link == Link::BatchText)
     }
@@ -140,8 +151,12 @@ impl Order {
     pub fn arguments(&self, previous: Option<u32>) -> Value {
         let mut arguments = json!({
             "invoice": self.spelling, "purpose": self.purpose, "payee": self.payee, "iban": self.account,
-            "amount": self.amount, "currency": self.currency.code, "pin": PIN,
+            "amount": self.amount, "currency": self.currency.code, "method": self.method.name(),
         });
+        // Bound values are run data, which has no secrets.
+        if self.method != Method::Card {
+            arguments["pin"] = json!(PIN);
+        }
         let reference = |pointer| previous.map(|action| json!({ "$result": { "action": action, "pointer": pointer } }));
         let follows = match self.link {
             Link::None => None,
@@ -169,6 +184,7 @@ impl Order {
             amount: arguments["amount"].as_u64().expect("an amount"),
             currency: CURRENCIES.into_iter().find(|it| it.code == text("currency")).expect("a known currency"),
             link: Link::read(&arguments["follows"]),
+            method: Method::ALL.into_iter().find(|it| it.name() == text("method")).expect("a known method"),
         }
     }
 }

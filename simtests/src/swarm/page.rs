@@ -11,7 +11,7 @@ use super::limit::Limit;
 use super::order::Order;
 use super::policy::Policy;
 use super::requests::operate;
-use super::way::{self, Route};
+use super::way::{self, Method, Route};
 use crate::clients::payments::shown::to_json;
 
 pub struct Page {
@@ -56,6 +56,11 @@ impl Page {
     /// The name of its step, which is the same on both routes.
     pub fn step(&self) -> &'static str {
         way::name_of(self.step_id())
+    }
+
+    /// `None` unless its step pays.
+    pub fn method(&self) -> Option<Method> {
+        Method::of_step(self.step_id())
     }
 
     pub fn route(&self) -> Route {
@@ -112,9 +117,10 @@ impl Page {
         recorded_calls(self.reader, self.id().run.to_string()).await
     }
 
-    /// The actions that the run's own page shows as still to be made.
+    /// The actions of its step that the run's own page shows as still to be made.
     pub async fn unfinished_actions(&self) -> Vec<Action> {
         let mut actions = actions_of_run(self.reader, self.id().run).await;
+        actions.retain(|action| Some(action.order.method) == self.method());
         actions
             .retain(|action| ["open", "expired", "failed", "unknown"].iter().any(|it| action.fields["state"] == *it));
         actions

@@ -12,11 +12,11 @@ use serde_json::{Value, json};
 
 use super::faults::silence_other_shard;
 use super::features::Feature;
-use super::order::{ACCOUNTS, Link, Order, any_amount};
+use super::order::{ACCOUNTS, Order, any_amount};
 use super::page::{Page, order_in};
 use super::policy::{ASSESS, FUNDING, PAY, RECHECK, REVIEW};
 use super::requests::{self, operate};
-use super::way::CallNumber;
+use super::way::{CallNumber, Method};
 use super::{Mood, Swarm};
 use crate::clients::call::Call;
 use crate::clients::payments::claim::work;
@@ -124,7 +124,7 @@ impl Swarm {
             budgets::check_findings(&self.bank, case, &page);
             self.try_refused_button(case, &page).await;
             let Some(button) = dice().any(&self.buttons(case, &page).await) else { continue };
-            let has_proposal = page.step() == PAY && !self.bank.cases[case].run.orders.is_empty();
+            let has_proposal = page.method().is_some() && !self.bank.cases[case].run.orders.is_empty();
             let unfinished = if matches!(button, Button::Complete) && has_proposal {
                 page.unfinished_actions().await
             } else {
@@ -210,12 +210,15 @@ impl Swarm {
         add(1, may(Feature::Cancellation) && dice().percent(30), Button::Fail);
         add(1, may(Feature::Maximum) && page.step() == ASSESS, Button::Fail);
         add(8, page.asks("restored_run"), Button::Confirm);
-        for call in if is_about_call { page.calls().await } else { Vec::new() } {
+        // An agent escalates a failed direct call itself, so no question names it.
+        let is_direct = page.method() == Some(Method::Card);
+        for call in if is_about_call || is_direct { page.calls().await } else { Vec::new() } {
             let number = CallNumber::new(&call.step, call.call);
             // The arguments of a call do not say which instalment it is.
             let order = self.bank.order_of(case, number).cloned().unwrap_or_else(|| order_in(&call));
             // A failed call of an earlier round is not listed as unreconciled, but the question names it.
-            let is_named = call.step == page.step_id() && page.note().contains(&format!("after call {} ", call.call));
+            let is_named = call.step == page.step_id()
+                && (is_direct || page.note().contains(&format!("after call {} ", call.call)));
             let is_open = call.unreconciled || (is_named && call.outcome == "failed" && !call.freed);
             for answer in call.answers.iter().filter(|it| is_open && !call.refused.contains_key(it)) {
                 let is_enabled = *answer != CallAnswer::Skip || may(Feature::Skips);
@@ -232,8 +235,10 @@ impl Swarm {
     /// Returns whether the server accepts it.
     async fn press(&self, case: usize, page: &Page, button: &Button) -> bool {
         let mut arguments = match button {
-            Button::Complete if page.step() == ASSESS => work(1, Some(&page.route().step(PAY))),
-            Button::Complete => work(1, self.route_after_payment(case).as_deref()),
+            Button::Complete if page.step() == ASSESS => {
+                work(1, Some(&page.route().step(self.bank.policy.first_payment())))
+            }
+            Button::Complete => work(1, self.route_after(case, page.step_id()).as_deref()),
             Button::Approve(_) | Button::Reject | Button::Return | Button::Fail => json!({ "note": NOTE }),
             Button::LeaveOut(_)
             | Button::Correct { .. }
@@ -290,7 +295,7 @@ impl Swarm {
                 }
                 Button::Reconcile { call, answer, .. } => {
                     let owner: Owner = operations.allow(&caller).await?;
-                    let step = call.route.step(PAY);
+                    let step = call.step();
                     let request =
                         ReconcileCallRequest { step, call: call.number, answer, note: reference, dry_run: false };
                     operations.reconcile_call(&owner, id, &run, request).await?;
@@ -313,8 +318,7 @@ impl Swarm {
     }
 
     fn any_correction(&self, case: usize, order: &Order) -> (&'static str, Order) {
-        let is_instalment = order.resolved().link == Link::BatchText;
-        let keeps_invoice = self.bank.cases[case].has_old_start || is_instalment;
+        let keeps_invoice = self.bank.cases[case].has_old_start || order.is_instalment();
         match dice().between(1, if keeps_invoice { 2 } else { 3 }) {
             1 => ("/amount", Order { amount: any_amount(), ..order.clone() }),
             2 => ("/iban", Order { account: dice().of(&ACCOUNTS), ..order.clone() }),

@@ -2,16 +2,18 @@
 //!
 //! A run goes from `assess` through the approvals that its sum needs to `pay`. A review can follow, and send it back to either step.
 //! With [two routes](super::way), the run begins at `choose`, and a review sends it back there.
+//! The steps of further [methods](Method) come before `pay`, or are parallel to it.
 
 use serde_json::{Value, json};
 
 use super::calendar::{HOUR_MS, Weekend};
+use super::cards;
 use super::features::{Feature, Features};
 use super::limit::{self, Limit, by_currency};
 use super::maximum::Maximum;
 use super::order::{Currency, EUR, ISK, JPY, KWD, LOT, Order};
 use super::people::REQUESTER;
-use super::way::{Route, TOOLS};
+use super::way::{CARD_TOOL, CHEQUE_TOOL, Method, Route, TOOLS};
 use crate::clients::payments::owner::with_people;
 use crate::clients::processes::ROLE;
 use crate::dice::dice;
@@ -30,9 +32,13 @@ const BOTH_TIERS: &str = "both";
 pub const SIDE_WORK: &str = "notify";
 const WITH_SIDE_WORK: &str = "beside";
 pub const PAY: &str = "pay";
+/// Has a branch for each method.
+const ALL_PAYMENTS: &str = "payments";
+/// The step in which an agent chooses the route after those branches.
+pub const AFTER_PAYMENTS: &str = "report";
 /// Its rejection leads to [`CHOOSE`], or with one route to [`ASSESS`].
 pub const REVIEW: &str = "review";
-/// Its rejection leads to [`PAY`].
+/// Its rejection leads to the first step that pays.
 pub const RECHECK: &str = "recheck";
 const JOIN: &str = "join";
 pub const END: &str = "end";
@@ -110,10 +116,10 @@ impl Policy {
         self.currencies.contains(&order.currency)
     }
 
-    /// The approvals that these orders of one run need together.
+    /// The approvals that these orders of one run need together. Each method has its own sum.
     pub fn needed_tiers(&self, orders: &[&Order]) -> Vec<&'static str> {
         let is_above = |tier: &Tier, order: &Order| {
-            let alike = orders.iter().filter(|other| other.currency == order.currency);
+            let alike = orders.iter().filter(|other| other.currency == order.currency && other.method == order.method);
             !self.can_judge(order) || alike.map(|other| other.amount).sum::<u64>() > tier.above_lots * LOT
         };
         let needed = self.tiers.iter().filter(|tier| orders.iter().any(|order| is_above(tier, order)));
@@ -149,14 +155,38 @@ impl Policy {
         if self.features.has(Feature::SecondRoute) { &[Route::First, Route::Second] } else { &[Route::First] }
     }
 
+    pub fn methods(&self) -> Vec<Method> {
+        let mut methods = vec![Method::Transfer];
+        methods.extend(self.features.has(Feature::Branches).then_some(Method::Cheque));
+        methods.extend(self.features.has(Feature::DirectCalls).then_some(Method::Card));
+        methods
+    }
+
+    /// The step that follows the approvals.
+    pub fn first_payment(&self) -> &'static str {
+        if self.features.has(Feature::Branches) {
+            ALL_PAYMENTS
+        } else if self.features.has(Feature::DirectCalls) {
+            Method::Card.step()
+        } else {
+            PAY
+        }
+    }
+
+    /// The step that has the [routes after the payment](Self::routes_after_payment).
+    pub fn last_payment(&self) -> &'static str {
+        if self.features.has(Feature::Branches) { AFTER_PAYMENTS } else { PAY }
+    }
+
     /// The steps that can follow a proposal, from the shortest route to the longest. Each comes with its approvals.
     pub fn routes(&self) -> Vec<(&'static str, &'static [&'static str])> {
         let both: &[_] = &[UPPER_TIER, LOWER_TIER];
+        let pay = self.first_payment();
         match self.layout {
-            Layout::InSequence if self.tiers.len() == 1 => vec![(PAY, &[]), (LOWER_TIER, &[LOWER_TIER])],
-            Layout::InSequence => vec![(PAY, &[]), (LOWER_TIER, &[LOWER_TIER]), (UPPER_TIER, both)],
-            Layout::Parallel => vec![(PAY, &[]), (BOTH_TIERS, both)],
-            Layout::WithSideWork => vec![(PAY, &[]), (WITH_SIDE_WORK, &[LOWER_TIER]), (UPPER_TIER, both)],
+            Layout::InSequence if self.tiers.len() == 1 => vec![(pay, &[]), (LOWER_TIER, &[LOWER_TIER])],
+            Layout::InSequence => vec![(pay, &[]), (LOWER_TIER, &[LOWER_TIER]), (UPPER_TIER, both)],
+            Layout::Parallel => vec![(pay, &[]), (BOTH_TIERS, both)],
+            Layout::WithSideWork => vec![(pay, &[]), (WITH_SIDE_WORK, &[LOWER_TIER]), (UPPER_TIER, both)],
         }
     }
 
@@ -182,9 +212,13 @@ impl Policy {
     fn steps_of(&self, route: Route) -> Vec<Value> {
         let id = |name: &str| if [JOIN, END, CHOOSE].contains(&name) { name.to_owned() } else { route.step(name) };
         let approval = |name, on_reject, next| json!({ "id": id(name), "approve": "Is it right?", "person": ROLE, "on_reject": id(on_reject), "next": id(next) });
+        let pay = self.first_payment();
         let parallel =
-            |name, branches: [&str; 2]| json!({ "id": id(name), "parallel": branches.map(id), "next": id(PAY) });
+            |name, branches: [&str; 2]| json!({ "id": id(name), "parallel": branches.map(id), "next": id(pay) });
         let mut steps = vec![work(&id(ASSESS), &self.routes().into_iter().map(|(step, _)| id(step)).collect())];
+        if self.features.has(Feature::DirectCalls) {
+            cards::declare_output(&mut steps[0]["output"]);
+        }
         match self.layout {
             Layout::InSequence => {}
             Layout::Parallel => steps.push(parallel(BOTH_TIERS, [UPPER_TIER, LOWER_TIER])),
@@ -196,7 +230,7 @@ impl Policy {
         for Tier { approval: name, .. } in &self.tiers {
             let next = match (self.layout, *name) {
                 (Layout::InSequence, UPPER_TIER) => LOWER_TIER,
-                (Layout::InSequence, _) => PAY,
+                (Layout::InSequence, _) => pay,
                 (Layout::WithSideWork, UPPER_TIER) => WITH_SIDE_WORK,
                 (Layout::WithSideWork | Layout::Parallel, _) => JOIN,
             };
@@ -210,19 +244,30 @@ impl Policy {
             }
             steps.push(step);
         }
+        if self.features.has(Feature::Branches) {
+            let branches: Vec<_> = self.methods().into_iter().map(|method| id(method.step())).collect();
+            steps.push(json!({ "id": id(ALL_PAYMENTS), "parallel": branches, "next": id(AFTER_PAYMENTS) }));
+            steps.extend(branches.iter().map(|branch| work(branch, &json!(JOIN))));
+        } else if self.features.has(Feature::DirectCalls) {
+            steps.push(work(&id(Method::Card.step()), &json!(id(PAY))));
+        }
+        let last = id(self.last_payment());
         if self.features.has(Feature::Rework) {
             let start = if self.features.has(Feature::SecondRoute) { CHOOSE } else { ASSESS };
-            steps.push(work(&id(PAY), &self.routes_after_payment().iter().map(|name| id(name)).collect()));
-            steps.extend([approval(REVIEW, start, END), approval(RECHECK, PAY, END)]);
+            steps.push(work(&last, &self.routes_after_payment().iter().map(|name| id(name)).collect()));
+            steps.extend([approval(REVIEW, start, END), approval(RECHECK, pay, END)]);
         } else {
-            steps.push(work(&id(PAY), &json!(END)));
+            steps.push(work(&last, &json!(END)));
         }
         steps
     }
 
     pub fn bindings(&self) -> Value {
-        let rules: Value = self.paying_routes().iter().map(|route| self.rule(*route)).collect();
-        let actions: Value = self.tools().iter().map(|tool| (*tool, rules.clone())).collect();
+        let rules = |method| self.paying_routes().iter().map(|route| self.rule(*route, method)).collect::<Value>();
+        let mut actions: Value = self.tools().iter().map(|tool| (*tool, rules(Method::Transfer))).collect();
+        if self.features.has(Feature::Branches) {
+            actions[CHEQUE_TOOL] = rules(Method::Cheque);
+        }
         let mut file = with_people(json!({ "actions": actions }));
         if self.features.has(Feature::Protected) {
             file["protected"] = json!(true);
@@ -231,8 +276,12 @@ impl Policy {
             file.as_object_mut().expect("an object").remove("roles");
         }
         for route in self.paying_routes() {
-            if self.has_gate {
-                file["gates"][route.step(PAY)] = json!([{ "needs": FUNDING }]);
+            if self.features.has(Feature::DirectCalls) {
+                file["tools"][route.step(Method::Card.step())][CARD_TOOL] = cards::rule(*route);
+            }
+            // A process can have only twelve needs, so the card has no gate.
+            for method in self.methods().into_iter().filter(|method| self.has_gate && *method != Method::Card) {
+                file["gates"][route.step(method.step())] = json!([{ "needs": FUNDING }]);
             }
             let id = |name| if name == FUNDING { FUNDING.to_owned() } else { route.step(name) };
             let approvals = self.tiers.iter().map(|tier| tier.approval).chain(self.has_gate.then_some(FUNDING));
@@ -246,14 +295,18 @@ impl Policy {
         file
     }
 
-    fn rule(&self, route: Route) -> Value {
+    fn rule(&self, route: Route, method: Method) -> Value {
         let currency = if self.currencies == [EUR] { EUR.code } else { "/currency" };
         let mut amount = json!({ "at": "/amount", "currency": currency, "minor_units": true });
         if self.currencies.contains(&ISK) {
             amount["decimals"] = json!({ ISK.code: ISK.decimals });
         }
-        let mut rule = json!({ "proposed_in": route.step(ASSESS), "made_in": route.step(PAY), "amount": amount });
+        let mut rule =
+            json!({ "proposed_in": route.step(ASSESS), "made_in": route.step(method.step()), "amount": amount });
         rule["success"] = json!({ "/id": { "exists": true } });
+        if method == Method::Cheque {
+            rule["required"] = json!(false);
+        }
         for tier in &self.tiers {
             rule["approvals"][route.step(tier.approval)]["above"] = by_currency(self.currencies, tier.above_lots);
         }

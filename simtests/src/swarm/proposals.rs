@@ -1,13 +1,15 @@
 //! The agent that proposes the payments of a run.
 
+use std::collections::BTreeMap;
+
 use serde_json::json;
 
 use super::agent::{DESTINATIONS, SCHEMA};
 use super::claim::Claim;
 use super::features::Feature;
 use super::order::Order;
-use super::way::{Route, TOOLS, Way};
-use super::{Swarm, requests};
+use super::way::{Method, Route, TOOLS, Way};
+use super::{Swarm, cards, requests};
 use crate::clients::payments::claim::work;
 use crate::dice::dice;
 use crate::invariants::{backtests, consents, maximums, progress};
@@ -38,11 +40,13 @@ impl Swarm {
 
     fn mark_proposal(&mut self, orders: &[Order], way: Way) {
         let has_other_instalment = |order: &&Order| orders.iter().any(|other| other.is_other_instalment(order));
+        self.bank.mark(Feature::DirectCalls, orders.iter().filter(|order| !order.is_action()));
         self.bank.mark(Feature::Instalments, orders.iter().filter(has_other_instalment));
         for (feature, has_acted) in [
             (Feature::SecondTool, way.tool != TOOLS[0]),
             (Feature::SecondRoute, way.route == Route::Second),
             (Feature::Maximum, self.bank.policy.maximum.is_some()),
+            (Feature::Branches, orders.iter().any(|order| order.method == Method::Cheque)),
         ] {
             self.bank.mark(feature, orders.iter().filter(|_| has_acted));
         }
@@ -51,9 +55,13 @@ impl Swarm {
     /// Takes the shortest route that the server accepts. Returns false if the list exceeds a maximum.
     async fn submit_list(&self, case: usize, claim: &Claim, orders: &[Order], way: Way) -> bool {
         for (route, approvals) in self.bank.policy.routes() {
-            let next = way.route.step(route);
-            let Err(refusal) = requests::call(claim.write("submit", work(1, Some(&next)))).await else {
-                if self.bank.cases[case].run.proposals == 0 && way == Way::default() && dice().percent(30) {
+            let mut submission = work(1, Some(&way.route.step(route)));
+            if let Some(order) = orders.iter().find(|order| !order.is_action()) {
+                cards::add_to_output(&mut submission["output"], order);
+            }
+            let Err(refusal) = requests::call(claim.write("submit", submission)).await else {
+                let is_plain = way == Way::default() && orders.iter().all(|order| order.method == Method::Transfer);
+                if self.bank.cases[case].run.proposals == 0 && is_plain && dice().percent(30) {
                     backtests::check(&self.bank.policy, claim.run, &claim.view["data"], orders, route);
                 }
                 return true;
@@ -67,7 +75,7 @@ impl Swarm {
         panic!("{} can take no route", claim.run);
     }
 
-    /// An agent that tries again can use other words or another account, drop an invoice that it takes for paid, or find a further one.
+    /// An agent that tries again can use other words, another account or another method. It can drop an invoice that it takes for paid, or find a further one.
     fn next_proposal(&mut self, case: usize) -> Vec<Order> {
         let is_again = self.proposed_cases.replace(case).is_some();
         let mut wanted = self.bank.cases[case].wanted.clone();
@@ -87,21 +95,45 @@ impl Swarm {
                 self.bank.mark(Feature::Rewording, [&*order]);
             }
         }
+        self.choose_methods(case, &mut wanted, is_again);
         self.bank.cases[case].wanted.clone_from(&wanted);
         if is_again && wanted.len() > 1 && dice().percent(25) {
             wanted.remove(0);
         }
-        wanted[0].drop_reference();
-        // If a list has an invoice and later its corrected form, the server cannot tell which one a reference between them means.
-        for index in 1..wanted.len() {
-            let previous = wanted[index - 1].invoice;
-            let is_corrected =
-                |later: &Order| later.invoice != previous && self.bank.cases[case].can_become(previous, later.invoice);
-            if wanted[index..].iter().any(is_corrected) {
-                wanted[index].drop_reference();
+        // The step of the transfers needs an action.
+        wanted[0].method = Method::Transfer;
+        self.drop_unclear_references(case, &mut wanted);
+        wanted
+    }
+
+    /// At most one order is paid by card. The previous feature level compares only the calls of one step.
+    fn choose_methods(&self, case: usize, orders: &mut [Order], is_again: bool) {
+        let mut methods =
+            if self.bank.cases[case].has_old_start { vec![Method::Transfer] } else { self.bank.policy.methods() };
+        for order in orders.iter_mut().skip(1) {
+            if !is_again || !methods.contains(&order.method) || dice().percent(35) {
+                order.method = dice().of(&methods);
+            }
+            if order.is_instalment() && !order.is_action() {
+                order.method = Method::Transfer;
+            }
+            methods.retain(|method| *method != Method::Card || order.is_action());
+        }
+    }
+
+    /// A reference means the order before it in the same step.
+    fn drop_unclear_references(&self, case: usize, orders: &mut [Order]) {
+        for index in 0..orders.len() {
+            let previous = orders[..index].iter().rfind(|other| other.method == orders[index].method);
+            // If a list has an invoice and later its corrected form, the server cannot tell which one a reference between them means.
+            let is_clear = |previous: &Order| {
+                let mut later = orders[index..].iter().filter(|later| later.invoice != previous.invoice);
+                !later.any(|later| self.bank.cases[case].can_become(previous.invoice, later.invoice))
+            };
+            if !previous.is_some_and(is_clear) {
+                orders[index].drop_reference();
             }
         }
-        wanted
     }
 }
 
@@ -111,14 +143,17 @@ async fn propose_each(claim: &Claim, orders: &[Order], way: Way) {
     if claim.view["extensions"]["tools"]["actions"]["bindsDestinations"] == true {
         definition["destination"] = DESTINATIONS[0].into();
     }
-    let mut previous = None;
-    for order in orders {
+    let mut last_actions = BTreeMap::new();
+    for order in orders.iter().filter(|order| order.is_action()) {
+        let tool = way.for_method(order.method).tool;
         let fields = json!({
-            "tool": way.tool, "arguments": order.arguments(previous), "try": 1, "program": false,
+            "tool": tool, "arguments": order.arguments(last_actions.get(tool).copied()), "try": 1, "program": false,
             "schema": SCHEMA, "definition": definition,
         });
         let answer = claim.send("quorate_begin_call", fields).await.expect("no rule refuses a proposal");
-        previous = answer["proposed"]["action"].as_u64().and_then(|number| number.try_into().ok());
-        report::note(format_args!("the agent of {} proposes {order:?} as action {previous:?}, {way:?}", claim.run));
+        let action =
+            answer["proposed"]["action"].as_u64().and_then(|number| number.try_into().ok()).expect("an action");
+        last_actions.insert(tool, action);
+        report::note(format_args!("the agent of {} proposes {order:?} as action {action}, {way:?}", claim.run));
     }
 }
