@@ -234,7 +234,8 @@ fn intents(
 ) -> Result<Option<Intents>, Fatal> {
     let rule = rules.rule(&ledger.facts.process.steps[request.step].id, &new.call.tool);
     let records_intents = request.clearance.records_intents && rule.is_some_and(|rule| rule.effect.announce);
-    records_intents.then(|| Intents::of(ledger, new, effect, request.clearance)).transpose()
+    let is_bound = rule.is_some_and(|rule| !rule.approved.values.is_empty());
+    records_intents.then(|| Intents::of(ledger, new, effect, is_bound, request.clearance)).transpose()
 }
 
 impl ShownRule {

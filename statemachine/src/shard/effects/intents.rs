@@ -3,16 +3,18 @@
 //! A call has an object of its own, which only one cluster can create. An action is also listed under its run. For example, a cluster
 //! pays an invoice, and is lost before its backup has the proposal. After the restore, the agent words the purpose differently, so the
 //! call's own object does not exist. But no action of the run explains the listed call, so it is an [earlier effect](super::earlier).
+//! A direct call with bound values is listed, too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentprocess::hex;
 use agentprocess::json::{Value, canonical};
 use agentprocess::time::Timestamp;
+use agentprocess::{StepIndex, hex};
 use quorate_proto::actions::ActionRule;
 use quorate_proto::limits::{Clearance, CounterId, IntentRecord, Obstacle};
 use quorate_proto::question::EarlierEffect;
 
+use super::calls::Calls;
 use super::demand::{BoundLimit, anchor, short_hash};
 use super::effect::Effect;
 use super::ledger::Ledger;
@@ -22,6 +24,7 @@ use super::waivers::Waivers;
 use super::{earlier, lineage};
 use crate::replay;
 use crate::shard::run::facts::Facts;
+use crate::shard::run::head::position;
 use crate::store::Fatal;
 
 /// Ends the listed name of a call that an approver has corrected. It is no digit of a name.
@@ -44,16 +47,19 @@ pub struct CallObjects {
 }
 
 impl Intents {
-    /// A direct call has no `effect`.
+    /// A direct call has no `effect`. `is_bound` says whether its rule binds values.
     pub(super) fn of(
         ledger: &Ledger<'_>,
         new: &NewCall,
         effect: Option<&Effect>,
+        is_bound: bool,
         clearance: &Clearance,
     ) -> Result<Self, Fatal> {
         let facts = ledger.facts;
         let mut intents = Self { own: own_name(facts, new, effect)?, listings: Vec::new(), unexplained: Vec::new() };
-        let Some(effect) = effect else { return Ok(intents) };
+        if effect.is_none() && !(is_bound && replay::EFFECTS_OF_RUN.applies(facts.store())?) {
+            return Ok(intents);
+        }
         let start = start_request(facts)?.filter(|request| !request.is_empty());
         let start = start.unwrap_or_else(|| facts.head.run.to_string());
         let folder = |parts: &[&str]| {
@@ -61,18 +67,21 @@ impl Intents {
             object_name(&facts.head.org, &canonical(&all.map(Value::from).collect::<Vec<_>>().into()))
         };
         // A cluster of feature level 7 has listed its calls only there.
-        if replay::STEP_INTENTS.applies(facts.store())? {
+        if let Some(effect) = effect
+            && replay::STEP_INTENTS.applies(facts.store())?
+        {
             let of_step = folder(&[&facts.process.steps[effect.step()].id, &new.call.tool]);
             intents.listings.push(IntentRecord::in_step(&of_step, &intents.own));
         }
         if replay::EFFECTS_OF_RUN.applies(facts.store())? {
-            let mark = if lineage::is_corrected(facts, effect.action.number)? { CORRECTED } else { "" };
+            let is_corrected = effect.map_or(Ok(false), |effect| lineage::is_corrected(facts, effect.action.number))?;
+            let mark = if is_corrected { CORRECTED } else { "" };
             intents.listings.push(IntentRecord::in_step(&folder(&[]), &format!("{}{mark}", intents.own)));
         }
         let mut foreign = listed_calls(clearance);
         foreign.remove(intents.own.as_str());
         if !foreign.is_empty() {
-            let known = known_calls(ledger, effect)?;
+            let known = known_calls(ledger, new.calls.position as StepIndex)?;
             foreign.retain(|name, _| !known.contains(*name));
         }
         let as_effect = |(at, is_corrected)| EarlierEffect::OtherCluster { at, is_corrected };
@@ -147,14 +156,18 @@ fn listed_calls(clearance: &Clearance) -> BTreeMap<&str, (Option<Timestamp>, boo
     calls
 }
 
-/// The names of the actions that the run has called, or that will look for their own object before their call.
-fn known_calls(ledger: &Ledger<'_>, own: &Effect) -> Result<BTreeSet<String>, Fatal> {
+/// The names of the calls that the run has begun, and of the actions that will look for their own object before their call.
+fn known_calls(ledger: &Ledger<'_>, step: StepIndex) -> Result<BTreeSet<String>, Fatal> {
     let facts = ledger.facts;
     let mut names = BTreeSet::new();
     let Some(start) = start_request(facts)? else { return Ok(names) };
-    let mut listed = BTreeSet::from_iter(ledger.queue(own.step()));
+    let mut listed = BTreeSet::from_iter(ledger.queue(step));
     if replay::EFFECTS_OF_RUN.applies(facts.store())? {
         listed = earlier::explained_actions(ledger);
+        for other in 0..facts.process.steps.len() {
+            let calls = Calls::with_written(facts, position(other)?)?;
+            names.extend(calls.of_action(None).map(|(_, row)| object_name(&facts.head.org, &row.key())));
+        }
     }
     for number in 1..=ledger.plan.last {
         if listed.contains(&number) || ActionRow::of(facts, number)?.call.is_some() {

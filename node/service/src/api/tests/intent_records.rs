@@ -121,7 +121,7 @@ fn an_action_waits_while_the_store_is_down_unless_its_rule_opts_out() {
 
 #[test]
 fn older_rules_opt_in() {
-    for (option, objects) in [("", 0), (", announce: true", 1)] {
+    for (option, objects) in [("", 0), (", announce: true", 2)] {
         let store = Store::default();
         let [old, new] = ["old", "new"].map(|id| store.cluster(id));
         let run = Refund::new(&old, &tools(option));

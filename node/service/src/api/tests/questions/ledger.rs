@@ -381,6 +381,23 @@ fn a_restored_cluster_finds_the_call_of_another_tool() {
 }
 
 #[test]
+fn a_restored_cluster_finds_a_direct_call_with_other_bound_values() {
+    let store = Store::default();
+    let [old, new] = ["old", "new"].map(|id| store.cluster(id));
+    let lost = Refund::new(&old, &tool_calls::tools(", announce: true"));
+    let run = restored(&lost, &new);
+    lost.pay(&lost.approve(), tool_calls::RIGHT);
+
+    run.submit(&run.claim("assess"), r#"{"amount":50}"#);
+    run.decide("fin", "approved");
+    let pay = || run.pay(&run.claim("pay"), r#"{"order":"A","amount":50}"#);
+    assert_refused(&pay(), "a person has the step now");
+    assert_has(&text(&run.item(), "escalation.note"), "was about to make a call with other arguments");
+    run.answer(&caller("olga"), Way::Return).unwrap();
+    assert_eq!(at(&pay(), "data.call"), Some(&1.into()));
+}
+
+#[test]
 fn a_call_that_did_not_happen_counts_for_no_maximum() {
     for options in ["calls: 1", "require: { /amount: { at_most: 400 } }"] {
         for outcome in ["not_made", "unknown"] {
