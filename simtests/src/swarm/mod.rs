@@ -132,15 +132,19 @@ impl Swarm {
                 self.upgrade().await;
             }
             if self.bank.has(Feature::Restore) && number == backup_at {
+                // The backup can have the run's proposal, or lack the whole run.
+                self.add_case();
+                self.hurry_last_case(Mood::Willing, dice().of(&[0, 0, 1, 2, 3])).await;
                 self.take_backup().await;
-                let moves = dice().of(&[0, 2, 4, 8, 12, 12]);
-                self.hurry_new_case(dice().of(&[Mood::Careless, Mood::Willing]), moves).await;
+                let moves = dice().of(&[0, 2, 4, 8, 12, 12, 12]);
+                self.hurry_last_case(dice().of(&[Mood::Careless, Mood::Willing]), moves).await;
             }
             if self.bank.has(Feature::Restore) && number == restore_at {
                 self.restore().await;
                 // A limit says that it may lack calls only while it has room.
                 self.raise_limits().await;
-                self.hurry_new_case(Mood::Willing, 10).await;
+                self.add_case();
+                self.hurry_last_case(Mood::Willing, 10).await;
             }
             self.make_any_move().await;
         }
@@ -178,8 +182,7 @@ impl Swarm {
     }
 
     /// Few runs get from their start to a payment in the time that a restore loses, or in the hour after it.
-    async fn hurry_new_case(&mut self, mood: Mood, moves: usize) {
-        self.add_case();
+    async fn hurry_last_case(&mut self, mood: Mood, moves: usize) {
         let case = self.bank.cases.len() - 1;
         self.mood = mood;
         for _ in 0..moves {

@@ -183,10 +183,14 @@ impl Swarm {
             let weight = if page.goes_back() { 3 } else { 1 };
             add(3 * weight, may(Feature::Skips), Button::LeaveOut(action.number));
             let (pointer, corrected) = self.any_correction(case, &action.order);
-            let may_correct = may(Feature::Corrections) && run.corrections < CORRECTIONS_MAX;
-            // Few corrections are made and paid in the time that a restore loses.
-            let weight = if self.restore_point.is_some() && run.corrections == 0 { 8 } else { weight };
-            add(6 * weight, may_correct, Button::Correct { action: action.number, pointer, corrected });
+            // Few corrections would be made and paid in the time that a restore loses.
+            let is_eager = self.bank.has(Feature::Corrections) && self.restore_point.is_some() && run.corrections == 0;
+            let may_correct = is_eager || (may(Feature::Corrections) && run.corrections < CORRECTIONS_MAX);
+            add(
+                if is_eager { 40 } else { 6 * weight },
+                may_correct,
+                Button::Correct { action: action.number, pointer, corrected },
+            );
         }
         // A return cannot bring a missing result, or reconcile a call.
         let is_about_call = page.asks("unknown_call") || page.asks("failed_call");
