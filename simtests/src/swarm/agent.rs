@@ -10,7 +10,7 @@ use super::claim::Claim;
 use super::features::Feature;
 use super::order::{BATCH, Order};
 use super::page::{Action, actions_of_run, limits_in, list};
-use super::policy::{AFTER_PAYMENTS, ASSESS, CHOOSE, END, PAY};
+use super::policy::{AFTER_PAYMENTS, ASSESS, CHOOSE, END, PAY, REVIEW};
 use super::way::{self, CallNumber, Method, Route};
 use super::{Mood, Swarm, faults, requests};
 use crate::clients::OPERATOR;
@@ -205,7 +205,13 @@ impl Swarm {
             Fate::Unreachable,
             Fate::Unreachable,
         ];
-        let fate = if self.happens(35) { dice().of(&troubles) } else { Fate::Paid };
+        let fate = if self.bank.has(Feature::Maximum) && self.happens(25) {
+            Fate::Unreachable
+        } else if self.happens(35) {
+            dice().of(&troubles)
+        } else {
+            Fate::Paid
+        };
         report::note(format_args!("call {number} of {} brings the bank {order:?}: {fate:?}", claim.run));
         let is_paid = !matches!(fate, Fate::Refused | Fate::RequestLost | Fate::Unreachable);
         let call = CallNumber::new(claim.step, number);
@@ -262,10 +268,10 @@ impl Swarm {
     pub fn route_after(&self, case: usize, step: &str) -> Option<String> {
         (way::name_of(step) == self.bank.policy.last_payment()).then_some(())?;
         let (routes, run) = (self.bank.policy.routes_after_payment(), &self.bank.cases[case].run);
-        let next = if self.mood == Mood::Careless && run.proposals < 3 {
-            dice().any(&[routes, routes.get(1..2).unwrap_or_default()].concat())
-        } else {
-            routes.first().copied()
+        let next = match self.mood {
+            Mood::Careless if run.proposals < 3 => dice().any(&[routes, routes.get(1..2).unwrap_or_default()].concat()),
+            Mood::Demanding if run.proposals < 3 => Some(REVIEW),
+            Mood::Careless | Mood::Demanding | Mood::Willing => routes.first().copied(),
         };
         next.map(|next| if next == END { next.to_owned() } else { run.way.route.step(next) })
     }

@@ -54,6 +54,8 @@ use way::Method;
 const CARELESS_MOVES: u64 = 280;
 /// Few runs are open at once, so that each gets far.
 const OPEN_CASES_MAX: usize = 4;
+/// They start just before or after the backup.
+const CASES_AT_BACKUP: usize = 3;
 /// For the last runs, in all.
 const WILLING_ROUNDS_MAX: usize = 80;
 
@@ -63,6 +65,8 @@ enum Mood {
     Careless,
     /// People press only the buttons that let an agent pay, and nothing fails.
     Willing,
+    /// The same, but a review follows each payment, and mostly sends the run back.
+    Demanding,
 }
 
 struct Swarm {
@@ -132,19 +136,14 @@ impl Swarm {
                 self.upgrade().await;
             }
             if self.bank.has(Feature::Restore) && number == backup_at {
-                // The backup can have the run's proposal, or lack the whole run.
-                self.add_case();
-                self.hurry_last_case(Mood::Willing, dice().of(&[0, 0, 1, 2, 3])).await;
-                self.take_backup().await;
-                let moves = dice().of(&[0, 2, 4, 8, 12, 12, 12]);
-                self.hurry_last_case(dice().of(&[Mood::Careless, Mood::Willing]), moves).await;
+                self.hurry_past_backup().await;
             }
             if self.bank.has(Feature::Restore) && number == restore_at {
                 self.restore().await;
                 // A limit says that it may lack calls only while it has room.
                 self.raise_limits().await;
                 self.add_case();
-                self.hurry_last_case(Mood::Willing, 10).await;
+                self.hurry(self.bank.cases.len() - 1, Mood::Willing, 10).await;
             }
             self.make_any_move().await;
         }
@@ -170,6 +169,7 @@ impl Swarm {
                 budgets::check_usage(&self.bank).await;
             }
             (43..=45, _) => budgets::check_usage(&self.bank).await,
+            (46..=48, Some((case, _))) if self.bank.has(Feature::Rework) => self.hurry(case, Mood::Demanding, 16).await,
             (_, Some((case, _))) => {
                 let earlier_denial = self.last_wrong_denial();
                 self.advance(case).await;
@@ -181,12 +181,29 @@ impl Swarm {
         }
     }
 
-    /// Few runs get from their start to a payment in the time that a restore loses, or in the hour after it.
-    async fn hurry_last_case(&mut self, mood: Mood, moves: usize) {
-        let case = self.bank.cases.len() - 1;
+    /// The backup can have the proposal of each new run, or lack the whole run.
+    async fn hurry_past_backup(&mut self) {
+        self.raise_limits().await;
+        let first = self.bank.cases.len();
+        let cases = first..first + CASES_AT_BACKUP;
+        for case in cases.clone() {
+            self.add_case();
+            self.hurry(case, Mood::Willing, dice().of(&[0, 0, 2, 3])).await;
+        }
+        self.take_backup().await;
+        for case in cases {
+            let mood = dice().of(&[Mood::Careless, Mood::Willing, Mood::Willing]);
+            self.hurry(case, mood, dice().of(&[0, 2, 4, 8, 14, 14, 14])).await;
+        }
+    }
+
+    /// Few runs would get to a payment in the time that a restore loses, in the hour after it, or after a rework.
+    async fn hurry(&mut self, case: usize, mood: Mood, moves: usize) {
         self.mood = mood;
         for _ in 0..moves {
-            self.advance(case).await;
+            if self.bank.cases[case].run.has_ended || !self.advance(case).await {
+                break;
+            }
         }
         self.mood = Mood::Careless;
     }

@@ -177,7 +177,9 @@ impl Swarm {
         add(10, true, Button::Approve(findings.cloned().collect()));
         add(2, true, Button::Approve(Vec::new()));
         let is_review = [REVIEW, RECHECK].contains(&page.step());
-        add(if is_review { 40 } else { 1 }, may(Feature::Rework) && page.step() != FUNDING, Button::Reject);
+        let may_reject =
+            (may(Feature::Rework) && page.step() != FUNDING) || (self.mood == Mood::Demanding && is_review);
+        add(if is_review { 40 } else { 1 }, may_reject, Button::Reject);
         if let Some(action) = dice().any(&Vec::from_iter(&page.actions())) {
             // Few pages follow an approval that an amendment can void.
             let weight = if page.goes_back() { 3 } else { 1 };
