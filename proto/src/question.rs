@@ -106,7 +106,7 @@ pub enum EarlierEffect {
         by: String,
         at: Timestamp,
     },
-    /// Another cluster has announced a call that equals none of the run's actions.
+    /// Another cluster has an intent record for a call that equals none of the run's actions.
     OtherCluster {
         at: Option<Timestamp>,
         /// Whether an approver had corrected it.

@@ -59,7 +59,7 @@ pub enum Reply {
     CallRepeated { number: u32, key: String, status: Option<u8>, run: RunId, recorded: u64 },
     /// `CallEnded` with the recorded outcome, which a rule of success may have changed.
     OutcomeRecorded { outcome: CallOutcome, is_escalated: bool },
-    /// The reply to a person who settles or frees a call.
+    /// The reply to a person who reconciles or frees a call.
     CallReconciled(Reconciled),
     /// The holder must not call the tool: the call is stored as this action, which the run may have made already.
     Proposed { action: u32, is_done: bool },

@@ -11,7 +11,7 @@ pub const WAIVER_RISK: &str = "A call that another cluster has first announced i
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
-    /// Each store in which this cluster or a relative has announced calls, by [`store_key`].
+    /// Each store in which this cluster or a relative has written intent records, by [`store_key`].
     pub stores: BTreeMap<String, KnownStore>,
     /// The ids of the clusters that this one replaces: its ancestors, and their other successors.
     pub replaced: BTreeSet<String>,
@@ -33,7 +33,7 @@ pub struct RefusedRelease {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum KnownStore {
-    /// No announced call is made unless this store answers. `mark` is a random text among its intent records. A store without that
+    /// No call with an intent record begins unless this store answers. `mark` is a random text among its intent records. A store without that
     /// text has lost them.
     Needed { mark: Option<String> },
     /// Another store has a copy of its intent records.

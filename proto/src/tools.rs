@@ -165,7 +165,7 @@ pub struct EffectRule {
     pub key_argument: Option<String>,
     /// The step makes only calls that were proposed. Then `required` asks for at least one of them, and `calls` counts actions.
     pub action: Option<Box<ActionRule>>,
-    /// Whether a call is announced in the backup's store before it is made.
+    /// Whether an intent record is written to the backup's store before a call is executed.
     pub announce: bool,
 }
 

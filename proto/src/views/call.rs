@@ -1,4 +1,4 @@
-//! Tool calls in a run's journal (TOOL-JOURNAL), and for the people who settle them.
+//! Tool calls in a run's journal (TOOL-JOURNAL), and for the people who reconcile them.
 
 use agentprocess::json::Object;
 use quorate_views::{OrderedMap, Raw, View};
@@ -31,7 +31,7 @@ pub struct CallEvent {
     pub result_cut: Option<bool>,
     /// Why it was refused or freed.
     pub reason: Option<String>,
-    /// The answer of the person who has settled it.
+    /// The answer of the person who has reconciled it.
     pub answer: Raw<CallAnswer>,
     pub note: Option<String>,
     pub needs_second_person: Option<bool>,

@@ -24,7 +24,7 @@ pub struct RecordedRule {
     pub also_allowed_by: Vec<String>,
     /// The limits that had stopped a call which a person has then executed by hand.
     pub stopped_by: Raw<Vec<String>>,
-    /// When another cluster has announced the call.
+    /// When another cluster has written the intent record of the call.
     #[view(rename = "announcedAt")]
     pub foreign_intent_at: Raw<String>,
 }

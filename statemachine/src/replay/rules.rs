@@ -51,7 +51,7 @@ pub const KEY_DATES: Rule = Rule::of_catalog(5);
 pub const DEPUTY_AUTHORS: Rule = Rule::of_catalog(5);
 /// The audit log has the release and the skips after a restore.
 pub const RESTORE_AUDIT: Rule = Rule::of_catalog(5);
-/// A repeated call gets its recorded result, people settle unknown outcomes, and all calls are listed.
+/// A repeated call gets its recorded result, people reconcile unknown outcomes, and all calls are listed.
 pub const OUTCOMES: Rule = Rule::of_shards(5);
 /// A person gets a step that a gate has blocked after a call.
 pub const REOPENED_CALLS: Rule = Rule::of_shards(5);
@@ -84,7 +84,7 @@ pub const LATE_USES: Rule = Rule::of_shards(6);
 pub const SEEN_LIMITS: Rule = Rule::of_shards(6);
 /// A person can make a stopped action by hand.
 pub const BY_HAND: Rule = Rule::of_shards(6);
-/// A call that another cluster has announced gets an unknown outcome. A step waits less long for a store.
+/// A call with an intent record of another cluster gets an unknown outcome. A step waits less long for a store.
 pub const STORES: Rule = Rule::of_shards(6);
 /// An agent or its gateway can withdraw a pending call.
 pub const WITHDRAWN_CALLS: Rule = Rule::of_shards(6);
@@ -101,7 +101,7 @@ pub const ANONYMOUS_ENTRIES: Rule = Rule::of_shards(6);
 
 /// A person is asked before an action that could repeat an earlier effect.
 pub const EARLIER_EFFECTS: Rule = Rule::of_shards(7);
-/// An action is also announced under its step and tool.
+/// The intent record of an action is also listed under its step and tool.
 pub const STEP_INTENTS: Rule = Rule::of_shards(7);
 /// An approval binds the destination of its call.
 pub const DESTINATIONS: Rule = Rule::of_shards(7);

@@ -12,7 +12,7 @@
 //! | Layer | Purpose | Modules |
 //! |---|---|---|
 //! | 6 | Entries and queries | `apply`, `query`, `read`, `command`, `install`, `gate_review`, `timers`, `backtest` |
-//! | 6 | The same for one subject | `access::query`, `pauses::install`, `people::reassign`, `people::review`, `restored::announcements`, `restored::compare`, `submission::refused_work` |
+//! | 6 | The same for one subject | `access::query`, `pauses::install`, `people::reassign`, `people::review`, `restored::intent_records`, `restored::compare`, `submission::refused_work` |
 //! | 5 | What follows each change of a run | `blocking`, `catch_up`, `finish` |
 //! | 4 | Subjects with rows about runs | `access`, `call_index`, `deletion`, `figures`, `limits`, `lists`, `people`, `questions`, `request_ids`, `restored`, `steps`, `submission`, `webhooks` |
 //! | 4 | Views of them | `audit`, `outbox`, `timeline`, `topics`, `view`, `storage::verify`, `tools::for_people` |

@@ -200,7 +200,7 @@ impl ComparedEntry {
         let identity = if let Some(revision) = fields.get(Change::REVISION) {
             format!("change {revision}")
         } else {
-            // An entry of an earlier release lacks the number of a settled call.
+            // An entry of an earlier release lacks the number of a reconciled call.
             let has_number = entry.is(AuditAct::CallBegun) || entry.is(AuditAct::CallEnded);
             let call = fields.get(AuditEntry::TOOL).and(entry.call.json()).filter(|_| has_number).map(Value::to_string);
             let subject = [&entry.run, &entry.process, &entry.step].into_iter().chain(&call).map(String::as_str);

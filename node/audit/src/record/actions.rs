@@ -157,7 +157,7 @@ impl Actions {
         Ok(())
     }
 
-    /// Adds a call that another cluster has announced. An error text continues "STEP calls TOOL".
+    /// Adds a call for which another cluster has written an intent record. An error text continues "STEP calls TOOL".
     pub(super) fn add_foreign_intent(&mut self, step: &str, call: &CallEvent, run: &RunData) -> Result<(), String> {
         let Some(own) = call.action else { return Ok(()) };
         let given = Value::from(call.arguments());

@@ -130,7 +130,7 @@ impl Guide<'_> {
         for kind in KINDS.into_iter().filter(|kind| self.asks || self.options.names(*kind)) {
             let of_kind = || list.tasks.iter().filter(|task| task.kind == kind);
             let ready: Vec<_> = of_kind().filter(|task| task.obstacle.is_none() && task.waits_for.is_none()).collect();
-            // Even if no call can be settled, the statement can have a payment that the restore has lost.
+            // Even if no call can be reconciled, the statement can have a payment that the restore has lost.
             if kind == Kind::ReconcileCalls && !self.asks && (ready.is_empty() || self.options.dry_run) {
                 ensure_agreement(&compare_with_server(&self.client, &self.options.statements).await?)?;
             }

@@ -192,7 +192,7 @@ impl Api {
         Self { upload_store, ..self }
     }
 
-    /// Sets where calls are announced.
+    /// Sets where intent records are written.
     #[must_use]
     pub fn with_intent_writer(self, intent_writer: Option<IntentWriter>) -> Self {
         Self { intent_writer, ..self }

@@ -180,7 +180,7 @@ fn unknown(cluster: &str, why: &str) -> String {
     format!("protections and tool calls of the related cluster {cluster} may be unknown: {why}")
 }
 
-/// An action that nobody has announced takes one look-up.
+/// An action without any intent record takes one look-up.
 async fn look_up(family: &RelatedBackups, objects: CallObjects) -> anyhow::Result<FoundObjects> {
     let mut found = FoundObjects::new();
     for wanted in std::iter::once(objects.own).chain(objects.values) {

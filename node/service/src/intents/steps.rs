@@ -1,6 +1,6 @@
 //! Lists the calls of one step in a store, so that a restored cluster finds them without knowing their arguments.
 //!
-//! `calls/7c/7c…/3f…-CLUSTER.0` says that this cluster has announced the call `3f…` in the step `7c…`.
+//! `calls/7c/7c…/3f…-CLUSTER.0` says that this cluster has an intent record for the call `3f…` in the step `7c…`.
 
 use agentprocess::time::Timestamp;
 use futures_util::future::try_join_all;

@@ -1,4 +1,4 @@
-//! Lists and settles recorded tool calls (TOOL-JOURNAL).
+//! Lists and reconciles recorded tool calls (TOOL-JOURNAL).
 
 use std::collections::BTreeSet;
 
@@ -95,7 +95,7 @@ impl Operations {
         Ok(ReconciledCall { result, ..reconciled })
     }
 
-    /// Checks that a call can no longer happen. Until the release, the old cluster may still run and make a call that it has announced.
+    /// Checks that a call can no longer happen. Until the release, the old cluster may still run and execute a call whose intent record it has written.
     async fn check_cannot_happen(&self, caller: &Owner, run: RunId, step: &str, call: u32) -> Result<(), Refusal> {
         if !self.api.standing()?.is_held() {
             return Ok(());

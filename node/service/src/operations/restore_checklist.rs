@@ -1,6 +1,6 @@
 //! Lists all that is left to do after a restore or a recovery. It stores nothing: each task is read from the state that it changes.
 //!
-//! The order matters. Only after the release is it certain that a call will not happen later. A settled call enters the counters, so
+//! The order matters. Only after the release is it certain that a call will not happen later. A reconciled call enters the counters, so
 //! limits are confirmed after that. Runs come last, since unconfirmed limits would escalate each of their actions.
 
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! Lets a person skip an action that the server has stopped before its call.
 //!
 //! For example, a run pays ten invoices, and a limit stops the third as a duplicate. The person who gets the step skips that action, and
-//! the other seven are made. An action whose call has begun is skipped by settling that call.
+//! the other seven are executed. An action whose call has begun is skipped by reconciling that call.
 
 use agentprocess::StepIndex;
 

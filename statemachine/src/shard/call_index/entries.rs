@@ -44,7 +44,7 @@ pub(crate) struct NewEntry<'a> {
     pub(crate) terms: BTreeSet<String>,
 }
 
-/// The number of the call that the event begins, ends or settles.
+/// The number of the call that the event begins, ends or reconciles.
 pub(super) fn call_number(event: &ToolEvent) -> Option<u32> {
     match event {
         ToolEvent::Begun { number, .. }

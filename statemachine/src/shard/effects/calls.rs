@@ -2,7 +2,7 @@
 //!
 //! No action depends on the calls of another one. So a step that makes actions keeps only the calls of its present action in that row,
 //! and moves the earlier ones to rows of their own. Its thousandth call then costs as much as its first. Only
-//! [announced calls](super::foreign_intent) join those of other actions, since several of them can wait for a person at once.
+//! [calls of other clusters](super::foreign_intent) join those of other actions, since several of them can wait for a person at once.
 
 use std::collections::BTreeSet;
 
@@ -39,7 +39,7 @@ pub struct CallRow {
     pub(crate) identity: String,
     /// Tells the idempotency keys of such calls apart.
     pub(crate) effect: u32,
-    /// Identity id of the agent, or of the person who has executed it by hand. `server` if another cluster has announced it.
+    /// Identity id of the agent, or of the person who has executed it by hand. `server` for the call of another cluster.
     pub(crate) by: String,
     pub(crate) begun: u64,
     /// Read this and the next field through [`Self::state`].

@@ -1,6 +1,6 @@
-//! Records a call that another cluster has announced, as a call of unknown outcome.
+//! Records a call for which another cluster has written an intent record, as a call of unknown outcome.
 //!
-//! For example, cluster A announces a refund, pays it, and is lost. Its successor records that call in the name of the server. It then
+//! For example, cluster A writes the intent record of a refund, pays it, and is lost. Its successor records that call in the name of the server. It then
 //! stops its action like any unknown call. If it happened, it is done. If not, the next try creates the next object in the store.
 
 use agentprocess::StepIndex;
@@ -84,12 +84,12 @@ pub(crate) fn is_given_after(facts: Facts<'_>, approval: StepIndex, at: Timestam
     given.map_or(Ok(false), |given| facts.journal.with_row(given.at.revision, |row| row.at > at))
 }
 
-/// When another cluster has announced the call with this recorded rule.
+/// When another cluster has written the intent record of the call with this recorded rule.
 pub(crate) fn time(rule: &RecordedRule) -> Option<Timestamp> {
     Timestamp::parse(rule.foreign_intent_at.as_str()?)
 }
 
-/// The question about the first such call that no person has settled.
+/// The question about the first such call that no person has reconciled.
 pub(crate) fn open_question(calls: &Calls) -> Option<Question> {
     let (call, row) = calls.numbered().find(|(_, row)| row.is_foreign_intent() && row.state() == CallState::Unknown)?;
     Some(Question::UnknownCall { call, tool: row.tool.clone() })
@@ -100,7 +100,7 @@ impl CallRow {
         self.by == SERVER
     }
 
-    /// A cluster also announces a call that a limit then stops. If that took room, its next try would pass the limit as a repeat.
+    /// A cluster also writes an intent record for a call that a limit then stops. If that took room, its next try would pass the limit as a repeat.
     pub(crate) fn counts_for_limits(&self) -> bool {
         self.counts() && (!self.is_foreign_intent() || self.state().is_done())
     }

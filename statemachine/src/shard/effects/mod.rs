@@ -19,7 +19,7 @@
 //! 3. **Explained.** While a run has an effect that its present proposals do not explain, a person sees it before the next one.
 //! 4. **As shown.** An approval or an answer allows no more than its page said, and for no longer.
 //! 5. **Distinct.** Two effects never share an idempotency key, a reservation or an intent record.
-//! 6. **Prepared.** A call begins only when its counters have room for it, and no other cluster has announced it.
+//! 6. **Prepared.** A call begins only when its counters have room for it, and no other cluster has an intent record for it.
 
 pub(crate) mod admit;
 mod call_state;

@@ -1,4 +1,4 @@
-//! Finds the actions of open runs that another cluster has announced, and records them as [calls of unknown
+//! Finds the actions of open runs that have an intent record of another cluster, and records them as [calls of unknown
 //! outcome](crate::shard::effects::foreign_intent).
 //!
 //! A restore asks which objects are [`wanted`], looks them up in the stores, and lets the shard [`record`] those that exist.
@@ -37,7 +37,7 @@ struct OpenAction {
     step: StepIndex,
     state: EffectState,
     new: NewCall,
-    /// The objects that announce the call. `None` if its arguments need a result that the run lacks.
+    /// The objects of the call's intent record. `None` if its arguments need a result that the run lacks.
     objects: Option<CallObjects>,
 }
 
@@ -80,7 +80,7 @@ pub fn wanted(store: &dyn Read) -> Result<Vec<(RunId, CallObjects)>, Fatal> {
     Ok(wanted)
 }
 
-/// Records the announced calls that were found for the runs of one shard. `now` is the time of the restore.
+/// Records the calls whose intent records were found for the runs of one shard. `now` is the time of the restore.
 pub fn record(store: &mut dyn Store, runs: &BTreeMap<RunId, FoundObjects>, now: Timestamp) -> Result<(), Fatal> {
     // The clock of an idle shard can be days behind. An export of the audit log for the lost time must have these calls.
     if let Some(last) = runs.values().flat_map(FoundObjects::values).filter_map(|object| object.at).max() {

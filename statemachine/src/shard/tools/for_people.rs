@@ -1,4 +1,4 @@
-//! Shows calls to the people who settle them, or who decide whether a step is done again.
+//! Shows calls to the people who reconcile them, or who decide whether a step is done again.
 
 use std::cmp::Reverse;
 

@@ -1,4 +1,4 @@
-//! Reads the recorded tool calls that people settle (TOOL-JOURNAL).
+//! Reads the recorded tool calls that people reconcile (TOOL-JOURNAL).
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

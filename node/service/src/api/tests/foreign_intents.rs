@@ -1,4 +1,4 @@
-//! A call that another cluster has announced is a call of unknown outcome.
+//! A call with an intent record of another cluster is a call of unknown outcome.
 
 use std::collections::BTreeMap;
 

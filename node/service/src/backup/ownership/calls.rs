@@ -1,4 +1,4 @@
-//! Says where a call is announced, and whether it may then begin.
+//! Says where the intent record of a call is written, and whether the call may then begin.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -41,7 +41,7 @@ impl CallStores for Stores {
             if role == StoreRole::Earlier || is_waived || !history.replaced.is_empty() {
                 places.searched.push(place());
             }
-            // A node without `backup.url` announces in an earlier store, since that can be restored again.
+            // A node without `backup.url` writes its intent records to an earlier store, since that can be restored again.
             if role == StoreRole::Own || (self.own_url().is_none() && places.own.is_none()) {
                 places.own = Some(place());
             }

@@ -4,7 +4,7 @@
 //! .quorate-owner      the first cluster; release 0.3.0 knows only this object, and overwrites it
 //! .quorate-owner-1    {"challenge": {"cluster": "B", "replaced": ["A"]}}    B was restored from A, and asks whether A runs
 //! .quorate-owner-2    {"takeover": {"cluster": "B", "replaced": ["A"]}}     or {"answer": {"cluster": "A"}}, whichever is first
-//! .quorate-owner-3    {"uses": {"cluster": "B", "url": "s3://new", …}}      B announces its calls in another store
+//! .quorate-owner-3    {"uses": {"cluster": "B", "url": "s3://new", …}}      B has its intent records in another store
 //! .quorate-owner-4    {"acted": {"cluster": "B"}}                           or {"undo": {"cluster": "A", …}}, whichever is first
 //! calls/mark          a random text, which is lost together with the intent records
 //! ```
@@ -161,7 +161,7 @@ impl Chain {
         self.links.iter().any(is_own) && !self.has_acted(id)
     }
 
-    /// The other stores in which these clusters announce calls, each with its mark. An undone cluster has made no call.
+    /// The other stores in which these clusters have intent records, each with its mark. An undone cluster has made no call.
     pub(super) fn stores_of<'a>(&'a self, ids: &'a [String]) -> impl Iterator<Item = (&'a String, Option<&'a String>)> {
         self.links.iter().filter_map(|link| {
             let Link::Uses { cluster, url, mark } = link else { return None };

@@ -132,7 +132,7 @@ impl Stores {
         Err(anyhow!("other clusters keep changing its owner"))
     }
 
-    /// What this cluster still has to say in a chain. It makes no announced call until then.
+    /// What this cluster still has to say in a chain. Until then, it begins no call with an intent record.
     pub(super) fn missing_link(&self, role: StoreRole, chain: &Chain, history: &History) -> Option<Link> {
         let cluster = self.cluster.clone();
         if chain.challenger_of(&cluster).is_some() {

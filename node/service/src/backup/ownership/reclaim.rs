@@ -1,6 +1,6 @@
 //! Undoes a takeover whose cluster has not acted yet, such as that of a rehearsal without `--copy`.
 //!
-//! The successor creates the link `acted` before its first announced call. That link and `undo` compete for one number in the chain, so
+//! The successor creates the link `acted` before its first call with an intent record. That link and `undo` compete for one number in the chain, so
 //! only one of them succeeds.
 
 use futures_util::future::try_join_all;
