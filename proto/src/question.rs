@@ -125,6 +125,10 @@ pub enum EarlierEffect {
         call: u32,
         tool: String,
     },
+    /// An approver has corrected the action, and its call has or may have happened. The agent has proposed it without the correction.
+    Corrected {
+        action: u32,
+    },
 }
 
 impl EarlierEffects {
@@ -155,6 +159,7 @@ impl EarlierEffects {
         self.effects.iter().filter_map(|effect| match effect {
             EarlierEffect::Called { action }
             | EarlierEffect::Skipped { action }
+            | EarlierEffect::Corrected { action }
             | EarlierEffect::Completed { action, .. } => Some(*action),
             EarlierEffect::OtherCluster { .. }
             | EarlierEffect::CompletedStep { .. }

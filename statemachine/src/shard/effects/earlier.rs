@@ -20,9 +20,9 @@ use super::calls::{CallKind, Calls};
 use super::effect::EffectState;
 use super::identity::identity;
 use super::ledger::Ledger;
-use super::results;
 use super::takeovers::{self, Takeover};
 use super::waivers::Waivers;
+use super::{lineage, results};
 use crate::gates::following;
 use crate::shard::run::event::{Event, ToolEvent};
 use crate::shard::run::facts::Facts;
@@ -67,6 +67,13 @@ impl Earlier {
         let explained = explained_actions(ledger);
         for number in (1..=ledger.plan.last).filter(|number| !explained.contains(number)) {
             found.effects.extend(of_action(number, &EffectState::of_number(facts, number)?, completed(number)));
+        }
+        // That a proposal means the corrected call is only a guess. The agent can mean that call with another one, in its own words.
+        for number in lineage::stand_ins(facts)?.filter(|number| explained.contains(number) && Some(*number) != action)
+        {
+            if EffectState::of_number(facts, number)?.call().is_some() {
+                found.effects.push(EarlierEffect::Corrected { action: number });
+            }
         }
         for number in ledger.queue(step).into_iter().filter(|number| Some(*number) != action) {
             if let Some(effect) = completed(number)

@@ -19,6 +19,11 @@ pub(super) fn is_corrected(facts: Facts<'_>, action: u32) -> Result<bool, Fatal>
     Ok(amendments.iter().flat_map(|recorded| &recorded.amendment.replaced).any(|(_, new)| *new == action))
 }
 
+/// The corrected actions that are in a list in place of the agent's proposal.
+pub(super) fn stand_ins(facts: Facts<'_>) -> Result<impl Iterator<Item = u32>, Fatal> {
+    Ok(Context::of(facts)?.stand_ins.into_keys())
+}
+
 /// Which action a proposal stands for in one draft.
 pub(crate) struct StandIns {
     /// See [`called_successors`].

@@ -50,6 +50,9 @@ fn of_effects(stopped: &str, earlier: &EarlierEffects, open: &str) -> Vec<String
     let sentence = |effect: &EarlierEffect| match effect {
         EarlierEffect::Called { action } => format!("Action {action} was begun, and is no longer proposed."),
         EarlierEffect::Skipped { action } => format!("Action {action} was skipped, and is no longer proposed."),
+        EarlierEffect::Corrected { action } => {
+            format!("Action {action} was corrected and begun. The agent has proposed it without that correction.")
+        }
         EarlierEffect::Completed { action, by, at } => {
             format!("{by} has completed this step without action {action} at {at}, and may have made it by hand.")
         }

@@ -297,6 +297,23 @@ fn a_corrected_invoice_and_the_proposed_one_are_each_paid_once() {
 }
 
 #[test]
+fn a_corrected_invoice_in_other_words_goes_to_a_person() {
+    let server = TestServer::new();
+    let run = start_with(&server, "correctable: [/invoice]", "corrected");
+    run.assess(&[invoice("I-1")], "ok");
+    run.correct("/invoice", "I-2");
+    run.decide("fin", "approved");
+    run.pay_all("pay", None);
+    run.decide("fin", "rejected");
+    run.assess(&[invoice("I-1"), invoice("i 2")], "ok");
+    run.decide("fin", "approved");
+    assert_has(&run.try_action(3), "Action 2 was corrected and begun.");
+    run.answer(&caller("olga"), Way::Return).unwrap();
+    assert_eq!(run.pay_all("pay", None).len(), 1);
+    Record::of(&run);
+}
+
+#[test]
 fn a_changed_limit_takes_in_the_invoices_that_a_person_has_paid_with_her_completion() {
     const REFINED: &str = "limits: { invoice: { once_for: [/supplier, /invoice] } }";
     let server = TestServer::new();
