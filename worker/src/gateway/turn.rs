@@ -118,14 +118,15 @@ impl CallSequencer<'_> {
 
     /// If this replica does a step of the earlier call, the end of that step is the change. So a queue needs only one waiting request.
     async fn wait_for_change(&self, run: &str, etag: &str, note: &str) -> Result<(), Failure> {
-        if let Some(end) = self.gateway.current_steps.end_of(run) {
-            // The time limit ends the step of a call that was withdrawn meanwhile.
-            while self.wait_in_claim(note, timeout(WAIT_TIMEOUT, end.cancelled())).await?.is_err() {}
-            return Ok(());
-        }
         loop {
-            let changed = self.wait_in_claim(note, self.gateway.next_change(None, run, etag)).await?;
-            if changed.map_err(|error| try_later(&error))?.is_some() {
+            let has_changed = if let Some(end) = self.gateway.current_steps.end_of(run) {
+                // The time limit ends the step of a call that was withdrawn meanwhile.
+                self.wait_in_claim(note, timeout(WAIT_TIMEOUT, end.cancelled())).await?.is_ok()
+            } else {
+                let call = self.wait_in_claim(note, self.gateway.next_change(None, run, etag)).await?;
+                call.map_err(|error| try_later(&error))?.is_some()
+            };
+            if has_changed {
                 return Ok(());
             }
         }

@@ -1,10 +1,8 @@
 //! The order of pending calls, and which of them are repeats.
 
-use std::time::Duration;
-
 use serde_json::json;
 
-use crate::fixture::{assert_contains, download, eventually};
+use crate::fixture::assert_contains;
 use crate::gateway_fixture::{Agent, HOLD, PAY, Site};
 
 #[tokio::test]
@@ -171,41 +169,4 @@ async fn a_failed_call_uses_up_no_room() {
     assert_eq!(site.finish(&agent, &wrong).await.state(), "failed");
     assert_contains(&agent.desk("run", "next").await.ok(), "Not done yet");
     assert_contains(&agent.desk("run", "third").await.error(), "You have 1 calls");
-}
-
-#[tokio::test]
-async fn approved_calls_wait_for_their_turn_without_polling() {
-    let mut site = Site::with_desk(json!({})).await;
-    let agent = site.start(HOLD).await;
-    let texts: Vec<_> = (0..12).map(|number| number.to_string()).collect();
-    let mut calls = Vec::new();
-    for text in &texts {
-        calls.push(agent.desk("run", text).await);
-    }
-    for call in &calls[1..] {
-        site.fixture.approve_actions(call.id()).await;
-    }
-    let count = async |tool: &str| {
-        let metrics = download(&format!("{}/metrics", site.fixture.cluster.nodes[0].admin_url)).await;
-        let of_tool =
-            metrics.lines().filter(|line| line.starts_with(&format!("quorate_tool_calls_total{{tool=\"{tool}\"")));
-        of_tool.map(|line| line.rsplit(' ').next().unwrap().parse::<usize>().unwrap()).sum::<usize>()
-    };
-    // Each step says once for which call it waits.
-    eventually("the waiting steps", async || count("renew").await >= 11 && count("quorate_turn").await >= 11).await;
-    let questions = async || {
-        count("quorate_turn").await
-            + count("quorate_pending_call").await
-            + count("get_run").await
-            + count("claim").await
-    };
-    tokio::time::sleep(Duration::from_secs(1)).await;
-    let before = questions().await;
-    tokio::time::sleep(Duration::from_secs(3)).await;
-    // A slow machine can still be telling the steps of each other's progress. With polling, it would be over 30.
-    assert!(questions().await - before < 11);
-
-    site.fixture.approve_actions(calls[0].id()).await;
-    agent.result_of(calls[11].id()).await.ok();
-    assert_eq!(site.desk_writes(), texts.iter().map(|text| format!("live:{text}")).collect::<Vec<_>>());
 }

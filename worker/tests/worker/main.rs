@@ -28,6 +28,7 @@ mod gateway_labels;
 mod gateway_login;
 mod gateway_order;
 mod gateway_progress;
+mod gateway_queue;
 mod gateway_schemas;
 mod gateway_sessions;
 mod gateway_tools;

@@ -307,7 +307,7 @@ fn a_corrected_invoice_in_other_words_goes_to_a_person() {
     run.decide("fin", "rejected");
     run.assess(&[invoice("I-1"), invoice("i 2")], "ok");
     run.decide("fin", "approved");
-    assert_has(&run.try_action(3), "Action 2 was corrected and begun.");
+    assert_has(&run.stopped_at(&run.claim("pay"), 3), "Action 2 was corrected and begun.");
     run.answer(&caller("olga"), Way::Return).unwrap();
     assert_eq!(run.pay_all("pay", None).len(), 1);
     Record::of(&run);
