@@ -6,14 +6,14 @@
 
 use std::time::Duration;
 
-use quorate_proto::shard::WriteAction as RunAction;
+use quorate_proto::shard::WriteAction;
 use serde_json::Value;
 
 use super::bank::{self, Account};
 use super::{ledger, timers};
 use crate::clients::payments::order::{KEY, Order, Request};
 use crate::clients::payments::routine;
-use crate::clients::payments::shown::WriteAction;
+use crate::clients::payments::shown::Action;
 use crate::clients::{OPERATOR, repairs};
 use crate::record::Run;
 use crate::report;
@@ -80,7 +80,7 @@ fn check_is_approved(account: &Account, rule: &ActionRule, order: &Order) -> Res
 }
 
 /// A reference stands for the key with which the bank has paid that action.
-fn is_same(shown: &WriteAction, order: &Order) -> bool {
+fn is_same(shown: &Action, order: &Order) -> bool {
     let Request { origin, tool, arguments, .. } = &order.request;
     let mut expected = shown.arguments.clone();
     for value in expected.as_object_mut().into_iter().flat_map(|fields| fields.values_mut()) {
@@ -112,7 +112,7 @@ pub fn verify_receipt(order: &Order, receipt: &Value) {
 /// An agent has completed the step that makes the actions of this approved work item.
 pub fn check_are_paid(run: &str, item: u32) {
     let shown = bank::shown_actions(run, item);
-    for WriteAction { number, .. } in &shown {
+    for Action { number, .. } in &shown {
         require!(ledger::is_paid_or_skipped(run, *number), "{run} goes on without action {number} of {shown:?}");
     }
 }
@@ -136,7 +136,7 @@ async fn end_claims_of_wrong_clocks(run: &Run) {
     }
     for step in timers::leases_of_wrong_clocks(run) {
         let (step, reason) = (run.document.process.steps[step as usize].id.clone(), "the clock was wrong".to_owned());
-        repairs::send(OPERATOR, run.id, RunAction::EndClaim { run: run.id, step, holder: None, reason }).await;
+        repairs::send(OPERATOR, run.id, WriteAction::EndClaim { run: run.id, step, holder: None, reason }).await;
     }
 }
 
