@@ -57,15 +57,16 @@ async fn a_worker_uses_its_server_before_and_after_the_upgrade() {
 async fn the_waiting_calls_of_its_gateway_are_made_after_the_upgrade() {
     let mut site = Site::beside(Fixture::with_server(&release(), 3, LONG_LEASE_S).await).await;
     site.fixture.worker_binary = release();
-    site.init().await;
+    site.command("init --identity gateway --approvers g_ops").await.unwrap();
     site.apply("agent-calls");
     let agent = site.start(HOLD).await;
     let payment = json!({ "order": "A", "amount": 48 });
     let waiting = agent.ask(PAY, payment.clone()).await;
     site.fixture.wait_for("gateway-0.log", &format!("{} propose: next is", waiting.id())).await;
-    site.gateways[0].terminate().await.unwrap();
 
     upgrade(&mut site.fixture).await;
+    assert_eq!(agent.ask(PAY, payment.clone()).await.id(), waiting.id());
+    site.gateways[0].terminate().await.unwrap();
     site.fixture.worker_binary = binary();
     let agent = site.start(HOLD).await;
     assert_eq!(agent.ask(PAY, payment).await.id(), waiting.id());
