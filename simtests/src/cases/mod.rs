@@ -1,6 +1,7 @@
 //! Scripted cases, for situations that seeds reach rarely. Each runs on one node without faults, and the invariants check it.
 
 mod actions;
+mod clocks;
 mod outcomes;
 mod takes;
 mod tool_calls;
@@ -34,6 +35,7 @@ cases![
     actions::actions_with_final_errors,
     actions::actions_withdrawn_by_their_agent,
     actions::level_5_actions_under_two_limits,
+    clocks::cluster_of_one_ignores_a_jump,
     outcomes::cut_calls,
     outcomes::second_effects,
     outcomes::level_5_contradicting_answers,
@@ -56,13 +58,13 @@ cases![
 ];
 
 /// A case whose name starts with `upgrade` begins at the feature level of 0.3.0, and one with `level_5` at that of 0.4.0.
-/// Only a member of a cluster can have an older level.
+/// Only a member of a cluster can have an older level. A name that starts with `cluster` also gets a cluster of one.
 pub fn setup(name: &str) -> Setup {
     let is_at_level_5 = name.starts_with("level_5");
     let old_release = is_at_level_5 || name.starts_with("upgrade");
     Setup {
         nodes: 1,
-        founders: old_release.into(),
+        founders: (old_release || name.starts_with("cluster")).into(),
         replication_factor: 1,
         old_release,
         old_level: if is_at_level_5 { 5 } else { 4 },

@@ -255,7 +255,10 @@ impl Control {
         add(UnfitReason::Removed, removed);
         let blocked = || "it gives up leadership to the nodes that can use the stores of the backup".to_owned();
         add(UnfitReason::Blocked, self.groups.authority().has_better_peer.then(blocked));
-        let was_agreed = peers.is_none() || state.clock.is_done() || self.clock.is_resumed();
+        // Without other voters, its own clock is the majority.
+        let is_alone =
+            peers.is_none_or(|peers| peers.clock_is_confirmed(groups, self.health_limits.clock_skew_ms_max).is_none());
+        let was_agreed = is_alone || state.clock.is_done() || self.clock.is_resumed();
         let fault = peers.and_then(|peers| self.clock_fault(peers, groups, &mut state.clock));
         let lasted = state.jump_age.observe(self.clock.set_by_ms(), Instant::now());
         if fault.is_none() && self.clock.set_by_ms() != 0 {
