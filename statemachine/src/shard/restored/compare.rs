@@ -296,7 +296,7 @@ impl Shard<'_> {
         let about = format!("the lost run {} started at {}; its last state was {state}", later.run, later.started_at);
         let mut doubts = Doubts::default();
         for step in writing.iter().copied().chain(history.reasons.keys().map(String::as_str)) {
-            if doubts.add(step, &history.doubt_of(step, Some(&about))) {
+            if doubts.add(step, &history.doubt_of_lost_run(step, &about)) {
                 let text = format!("{step}: goes to a person if the run starts again");
                 self.all.list.add(item(UndoneKind::Step, later, None, text));
             }
@@ -327,7 +327,7 @@ impl Shard<'_> {
         }
         let mut doubts = doubts(self.store, own.run)?;
         for step in &writing | &history.reasons.keys().map(String::as_str).collect() {
-            let doubt = history.doubt_of(step, None);
+            let doubt = history.doubt_of(step);
             let what =
                 if doubt.needs_check() { "needs a check by a person" } else { "waits for an owner's confirmation" };
             if doubts.add(step, &doubt) {

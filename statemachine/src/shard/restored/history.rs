@@ -70,12 +70,17 @@ impl History {
         self.reasons.entry(step.to_owned()).or_default().push(format!("{step}: {why}"));
     }
 
-    /// `about` starts the facts of a lost run, which then name none of its people.
-    pub(super) fn doubt_of(&self, step: &str, about: Option<&str>) -> Doubt {
+    pub(super) fn doubt_of(&self, step: &str) -> Doubt {
         let reasons = self.reasons.get(step).map_or(&[][..], Vec::as_slice);
-        let acts = self.acts.iter().filter(|_| about.is_none());
-        let facts = reasons.iter().chain(&self.open).chain(acts).map(String::as_str);
-        Doubt::new(!reasons.is_empty(), about.into_iter().chain(facts))
+        Doubt::new(!reasons.is_empty(), reasons.iter().chain(&self.open).chain(&self.acts).map(String::as_str))
+    }
+
+    /// `about` starts the facts, which leave out the run's other acts. Its repeat can have an effect in another step than it had,
+    /// and finds no intent record if it has another request id. So each step gets the reasons of all, its own first.
+    pub(super) fn doubt_of_lost_run(&self, step: &str, about: &str) -> Doubt {
+        let others = self.reasons.iter().filter(|(other, _)| *other != step).map(|(_, reasons)| reasons);
+        let facts = self.reasons.get(step).into_iter().chain(others).flatten().chain(&self.open);
+        Doubt::new(!self.reasons.is_empty(), [about].into_iter().chain(facts.map(String::as_str)))
     }
 
     fn add_act(&mut self, process: &Process, row: &JournalRow, event: &Event) {

@@ -13,6 +13,7 @@ use super::ways::Way;
 use crate::api::tests::action_limits::{ONCE, assert_has, settle_all};
 use crate::api::tests::action_record::Record;
 use crate::api::tests::intent_records::{Store, restored};
+use crate::api::tests::restored::{backup, restore};
 use crate::api::tests::server::{TestGroups, TestServer, at, caller, text, wait};
 use crate::api::tests::tool_calls::{self, Refund, assert_refused, refusal};
 
@@ -51,6 +52,16 @@ fn start_with<'a, G: TestGroups>(server: &'a TestServer<G>, options: &str, id: &
     run
 }
 
+fn start_with_routes<'a, G: TestGroups>(server: &'a TestServer<G>, id: &str) -> Refund<'a, G> {
+    server.publish(TWO_ROUTES);
+    let second = "proposed_in: assess_2, made_in: pay_2, approval: ok_2";
+    let bindings = format!("actions: {{ shop/refund: [{{ {RULE} }}, {{ {second} }}] }}");
+    let mut run =
+        Refund::start(server, TWO_ROUTES, &bindings, &format!(r#""inputs":{{"order":"A"}},"requestId":"{id}""#));
+    run.agent.grant(Grant::Actions);
+    run
+}
+
 fn bindings(options: &str) -> String {
     format!("actions: {{ shop/refund: {{ {RULE}, {options} }} }}\n")
 }
@@ -58,6 +69,13 @@ fn bindings(options: &str) -> String {
 impl<G: TestGroups> Refund<'_, G> {
     fn escalate(&self, step: &str) {
         assert_eq!(refusal(&self.with(&self.claim(step), "escalate", r#""note":"I cannot.""#)), "");
+    }
+
+    fn get_approved_in(&self, step: &str) {
+        let claim = self.claim(step);
+        self.propose(&claim, GOODS);
+        assert_eq!(refusal(&self.submit(&claim, "{}")), "");
+        self.decide("fin", "approved");
     }
 
     fn correct(&self, pointer: &str, value: &str) {
@@ -164,18 +182,8 @@ fn another_tool_does_not_repeat_an_effect_unasked() {
 fn another_route_asks_but_a_deposit_and_an_equal_final_payment_do_not() {
     for is_deposit in [false, true] {
         let server = TestServer::new();
-        server.publish(TWO_ROUTES);
-        let second = "proposed_in: assess_2, made_in: pay_2, approval: ok_2";
-        let bindings = format!("actions: {{ shop/refund: [{{ {RULE} }}, {{ {second} }}] }}");
-        let mut run = Refund::start(&server, TWO_ROUTES, &bindings, r#""inputs":{"order":"A"},"requestId":"routes""#);
-        run.agent.grant(Grant::Actions);
-        let get_approved = |step| {
-            let claim = run.claim(step);
-            run.propose(&claim, GOODS);
-            assert_eq!(refusal(&run.submit(&claim, "{}")), "");
-            run.decide("fin", "approved");
-        };
-        get_approved("assess");
+        let run = start_with_routes(&server, "routes");
+        run.get_approved_in("assess");
         assert_eq!(run.route(&run.claim("choose"), "pay"), "");
         run.pay_all("pay", Some(if is_deposit { "assess_2" } else { "review" }));
         if !is_deposit {
@@ -183,13 +191,31 @@ fn another_route_asks_but_a_deposit_and_an_equal_final_payment_do_not() {
             run.decide("fin", "rejected");
             assert_eq!(run.route(&run.claim("choose"), "assess_2"), "");
         }
-        get_approved("assess_2");
+        run.get_approved_in("assess_2");
         if !is_deposit {
             assert_has(&run.stopped_at(&run.claim("pay_2"), 2), NO_LONGER_PROPOSED);
             run.answer(&caller("olga"), Way::Return).unwrap();
         }
         assert_eq!(run.pay_all("pay_2", None).len(), 1);
     }
+}
+
+#[test]
+fn the_repeat_of_a_lost_run_is_told_of_its_call_on_another_route() {
+    let server = TestServer::new();
+    start_with_routes(&server, "earlier");
+    let early = backup(&server);
+    let lost = start_with_routes(&server, "lost");
+    lost.get_approved_in("assess");
+    assert_eq!(lost.route(&lost.claim("choose"), "pay"), "");
+    let key = text(&lost.pay_all("pay", Some("review"))[0], "key");
+    restore(&server, &early, true);
+
+    let run = start_with_routes(&server, "again");
+    run.get_approved_in("assess");
+    assert_eq!(run.route(&run.claim("choose"), "assess_2"), "");
+    run.get_approved_in("assess_2");
+    assert_has(&text(&run.item(), "escalation.note"), &key);
 }
 
 #[test]
