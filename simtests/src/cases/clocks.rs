@@ -1,16 +1,18 @@
 //! Jumps of the system clock.
 
-use crate::invariants::timers;
+use agentprocess::time::Span;
+
 use crate::world::{sleep_ms, world};
 
 /// No other voter ever confirms its clock.
 pub async fn cluster_of_one_ignores_a_jump() -> Option<()> {
     const YEAR_MS: i64 = 365 * 24 * 3_600_000;
-    let machine = world().nodes().first()?.machine;
+    let node = world().nodes().pop()?;
     sleep_ms(3000).await;
-    machine.clock_ahead_ms.with(|ahead| *ahead += YEAR_MS);
+    node.machine.clock_ahead_ms.with(|ahead| *ahead += YEAR_MS);
     sleep_ms(3000).await;
-    timers::check_clocks_are_reset().await;
-    machine.clock_ahead_ms.with(|ahead| *ahead -= YEAR_MS);
+    let time = node.ask(|node| async move { node.api.clock().now() }).await.ok()?;
+    assert!(time < world().now().plus(Span(60_000)), "the node has followed the jump to {time}");
+    node.machine.clock_ahead_ms.with(|ahead| *ahead -= YEAR_MS);
     Some(())
 }
