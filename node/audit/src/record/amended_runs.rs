@@ -36,7 +36,7 @@ impl AmendedRuns {
             // After a rework, the agent can propose the same actions again. Only the record of the run shows that.
             Some(AuditAct::Rejected) => drop(self.0.remove(id)),
             Some(AuditAct::CallBegun) if !entry.foreign_intent_at.is_present() => {
-                run.check_call(entry).map_err(broken)?
+                run.check_call(entry).map_err(broken)?;
             }
             Some(AuditAct::Approved) => run.approve(&entry.step),
             Some(_) | None => {}

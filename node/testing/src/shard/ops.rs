@@ -169,21 +169,15 @@ impl Driver {
             Op::Renew { token: which, note, caller: by } => {
                 let claim = self.claim(*which)?;
                 let progress = note.then(|| "Half done.".to_owned());
-                return Some(self.write_with_token(
-                    &claim,
-                    *by,
-                    WriteAction::Renew { token: token(&claim), progress, key: 1 },
-                ));
+                let action = WriteAction::Renew { token: token(&claim), progress, key: 1 };
+                return Some(self.write_with_token(&claim, *by, action));
             }
             Op::Submit { token: which, work, caller: by } => {
                 let claim = self.claim(*which)?;
                 let step = claim.step as usize;
                 let submission = self.submission(claim.run, step, work)?;
-                return Some(self.write_with_token(
-                    &claim,
-                    *by,
-                    WriteAction::Submit { token: token(&claim), submission },
-                ));
+                let action = WriteAction::Submit { token: token(&claim), submission };
+                return Some(self.write_with_token(&claim, *by, action));
             }
             Op::Escalate { token: which } => {
                 let claim = self.claim(*which)?;
@@ -194,11 +188,8 @@ impl Driver {
             Op::GiveBack { token: which, minutes, caller: by } => {
                 let claim = self.claim(*which)?;
                 let (note, pause) = (which.is_multiple_of(2).then(|| "Later.".to_owned()), Span(minutes * 60_000));
-                return Some(self.write_with_token(
-                    &claim,
-                    *by,
-                    WriteAction::GiveBack { token: token(&claim), note, pause },
-                ));
+                let action = WriteAction::GiveBack { token: token(&claim), note, pause };
+                return Some(self.write_with_token(&claim, *by, action));
             }
             Op::EndClaim { token: which, caller: by } => (caller(*by), self.end_claim(*which)?),
             Op::Decide { run, item, old, caller: by, kind, work, stale } => {
