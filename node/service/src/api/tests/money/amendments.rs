@@ -255,6 +255,9 @@ fn a_paid_correction_is_not_paid_again_with_the_agents_value() {
     run.propose(&claim, &euros(7));
     assert_eq!(run.route(&claim, "ok"), "");
     run.give("kim", APPROVE);
+    // The further payment could be the corrected one in other words.
+    assert_has(&run.stopped_at(&run.claim("pay"), 5), "Action 3 was corrected and begun.");
+    run.give("olga", Decision::Returned { note: "It is another one.".to_owned() });
     assert_eq!(run.ledger(), [euros(7)]);
     Record::of(&run);
 }
