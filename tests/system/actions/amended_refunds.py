@@ -123,7 +123,7 @@ class AmendedRefunds:
 
     def start_run(self) -> Run:
         inputs = {"order": str(len(self.runs)), "director": DIRECTOR}
-        id = self.bed.call("start_run", {"process": next(self.processes), "inputs": inputs})["run"]["id"]
+        id = self.bed.request_run({"process": next(self.processes), "inputs": inputs})["run"]["id"]
         return self.runs.setdefault(id, Run(len(self.runs), id))
 
     def read(self, run: Run, item: Json, person: str) -> Filled | None:

@@ -86,7 +86,7 @@ class Job:
         """Returns what the page has shown. In the acting step, the model tries the `later` calls."""
         self.calls = {"prepare": proposals, "act": later or []}
         self.apis.writes.clear()
-        self.run = self.bed.call("start_run", {"process": self.name, "inputs": {"total": 48}})["run"]["id"]
+        self.run = self.bed.request_run({"process": self.name, "inputs": {"total": 48}})["run"]["id"]
         item, browser = self.settled()["workItems"][0], self.bed.browser("fin@example.com", "g_finance")
         form = pages.read_item(browser, self.run, item["id"])
         assert form and item["stepId"] == "check", item

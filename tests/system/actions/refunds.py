@@ -154,7 +154,7 @@ class Proof:
 
     def start_run(self) -> Run:
         inputs = {"order": str(len(self.runs)), "manager": "manager@example.com"}
-        run = Run(len(self.runs), self.bed.call("start_run", {"process": "refund", "inputs": inputs})["run"]["id"])
+        run = Run(len(self.runs), self.bed.request_run({"process": "refund", "inputs": inputs})["run"]["id"])
         self.runs[run.id] = run
         return run
 

@@ -62,7 +62,7 @@ def statement(bed: Bed) -> str:
 def lose_cluster(old: Bed, orders: list[str]) -> list[str]:
     """Returns the runs."""
     old.apply("refund", PROCESS, BINDINGS)
-    runs = [old.call("start_run", {"process": "refund", "inputs": {"order": order}})["run"]["id"] for order in orders]
+    runs = [old.request_run({"process": "refund", "inputs": {"order": order}})["run"]["id"] for order in orders]
     progress("The runs have started.")
     proposer = old.start_worker("--step=assess", *old.model_options(model))
     assert settle(old, runs) == runs

@@ -141,7 +141,7 @@ def prove(old: Bed, count: int, store_port: int) -> Json:
     old.cluster.wait_until_ready()
     old.apply("refund", PROCESS, BINDINGS)
     starts = [{"process": "refund", "inputs": {"order": str(order)}} for order in range(count)]
-    runs = [old.call("start_run", start)["run"]["id"] for start in starts]
+    runs = [old.request_run(start)["run"]["id"] for start in starts]
     proposer = old.start_worker("--step=assess", *old.model_options(model))
     assert settle(old, runs) == runs
     proposer.terminate()

@@ -31,7 +31,7 @@ class DirectRefunds:
 
     def start_run(self) -> Run:
         number = len(self.runs)
-        id = self.bed.call("start_run", {"process": "postage", "inputs": {"order": str(number)}})["run"]["id"]
+        id = self.bed.request_run({"process": "postage", "inputs": {"order": str(number)}})["run"]["id"]
         return self.runs.setdefault(id, Run(number, id))
 
     def check(self, ledger: dict[str, list[Payment]]) -> list[str]:

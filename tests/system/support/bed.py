@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
+from functools import cached_property
 from pathlib import Path
 from typing import Any, Self
 
@@ -96,12 +97,20 @@ class Bed:
     def admin(self, path: str, body: Json | None = None) -> Any:
         return json.loads(self.admin_text(path, body))
 
-    def call(self, tool: str, arguments: Json) -> Any:
-        """As the operator. Repeats the call until it has an answer, and returns `None` after a conflict."""
+    def request_run(self, arguments: Json) -> Any:
+        """Not as the operator: a requester cannot say that a call of her run did not happen."""
+        return self.call("start_run", arguments, self.requester)
+
+    @cached_property
+    def requester(self) -> str:
+        return self.cluster.token("--human", "requester@example.com")
+
+    def call(self, tool: str, arguments: Json, token: str = "") -> Any:
+        """By default as the operator. Repeats the call until it has an answer. Returns `None` after a conflict."""
         arguments = with_request_id(tool, arguments)
 
         def send() -> Any:
-            answer = call_tool(self.node.port, self.cluster.operator, tool, arguments)
+            answer = call_tool(self.node.port, token or self.cluster.operator, tool, arguments)
             if not answer["ok"] and answer["error"]["code"] == "retry":
                 raise OSError(answer)
             assert answer["ok"] or answer["error"]["code"] in ("conflict", "stale"), answer
