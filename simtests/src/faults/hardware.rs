@@ -177,7 +177,18 @@ impl Fault {
     /// All clocks are a year ahead for a while. No node takes that time, even if it restarts.
     ///
     /// Only machines that boot with such clocks must believe them. Then deletion pauses, and the groups are set back afterwards.
+    /// Sometimes the clocks are soon wrong again, while the disks still have the wrong times of the groups.
     pub(super) async fn set_all_clocks_ahead(&mut self) -> Option<()> {
+        let restarts = self.dice.percent(60);
+        let reboots = restarts && self.dice.percent(50);
+        self.set_all_clocks_ahead_once(restarts, reboots).await?;
+        if reboots && self.dice.percent(50) {
+            self.set_all_clocks_ahead_once(true, false).await;
+        }
+        Some(())
+    }
+
+    async fn set_all_clocks_ahead_once(&self, restarts: bool, reboots: bool) -> Option<()> {
         const YEAR_MS: i64 = 365 * 24 * 3_600_000;
         within(Duration::from_secs(5), liveness::is_healthy).await.ok()?;
         // A ready node stores its time within a second.
@@ -187,8 +198,6 @@ impl Fault {
             deletion(&node.groups.local_state(GroupId::Catalog).ok()?).ok()?.confirmed?;
         }
         let machines = world().machines.get();
-        let restarts = self.dice.percent(60);
-        let reboots = restarts && self.dice.percent(50);
         if reboots {
             world().clocks_ahead_until.set(Duration::MAX);
         }

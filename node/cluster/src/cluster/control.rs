@@ -16,11 +16,10 @@ use quorate_proto::catalog::{CatalogCommand, NodeCommand};
 use quorate_proto::{Command, GroupId};
 use quorate_raft::groups::Groups as _;
 use quorate_raft::raft::{CatchUpLog, MemberChange, NodeHealth, RaftGroups, ReplicaStats};
-use quorate_statemachine::catalog::read::deletion;
 use tokio::task::JoinHandle;
 
 use super::bootstrap::{BootstrapSettings, Identity};
-use super::clock_jump::{Jump, JumpAge};
+use super::clock_jump::{IgnoredJump, Jump};
 use super::decide::{ControlAction, Observations, decide};
 use super::fitness::{Candidacy, ClockConfirmation, DiskHealth, UnfitReason, UnfitReasons, candidacy, judge_clock};
 use super::joining::check_joining;
@@ -77,7 +76,7 @@ pub struct Control {
 #[derive(Default)]
 struct LoopState {
     clock: ClockConfirmation,
-    jump_age: JumpAge,
+    jump: Option<IgnoredJump>,
     disk: DiskHealth,
     disk_unfit: UnfitReasons,
     disk_free_bytes: Option<u64>,
@@ -260,9 +259,9 @@ impl Control {
             peers.is_none_or(|peers| peers.clock_is_confirmed(groups, self.health_limits.clock_skew_ms_max).is_none());
         let was_agreed = is_alone || state.clock.is_done() || self.clock.is_resumed();
         let fault = peers.and_then(|peers| self.clock_fault(peers, groups, &mut state.clock));
-        let lasted = state.jump_age.observe(self.clock.set_by_ms(), Instant::now());
-        if fault.is_none() && self.clock.set_by_ms() != 0 {
-            self.follow_jump(groups, lasted, was_agreed);
+        IgnoredJump::observe(&mut state.jump, self.clock.set_by_ms(), Instant::now());
+        if let (None, Some(jump)) = (&fault, &mut state.jump) {
+            self.follow_jump(jump, was_agreed);
         }
         add(UnfitReason::Clock, fault);
         unfit
@@ -281,20 +280,18 @@ impl Control {
     }
 
     /// Follows the system clock, if its jump counts by now.
-    fn follow_jump(&self, groups: &[ReplicaStats], lasted: Duration, was_agreed: bool) {
-        let state_of = |group| self.groups.local_state(group).ok();
+    fn follow_jump(&self, ignored: &mut IgnoredJump, was_agreed: bool) {
         let jump = Jump {
             from: self.clock.now(),
             to: self.clock.system_now(),
-            lasted,
+            lasted: ignored.lasted(Instant::now()),
             was_agreed,
-            confirmed: state_of(GroupId::Catalog).and_then(|catalog| deletion(&catalog).ok()?.confirmed),
-            latest: groups.iter().filter_map(|replica| Some(state_of(replica.group)?.at)).max(),
+            groups: ignored.poll_group_times(&self.groups),
         };
         if jump.counts() {
             tracing::warn!(from = %jump.from, to = %jump.to, "following a jump of the system clock");
             self.clock.follow();
-        } else if lasted < LOOP_INTERVAL {
+        } else if jump.lasted < LOOP_INTERVAL {
             tracing::warn!(from = %jump.from, to = %jump.to, "the system clock has jumped; keeping the former time");
         }
     }
