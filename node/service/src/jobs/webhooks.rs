@@ -107,10 +107,10 @@ impl Queue for Messages<'_> {
     fn refresh(&mut self, state: &GroupState) -> Result<bool, Fatal> {
         let WebhookId { org, process, name } = &self.webhook;
         let counters = queue::counters(state, &self.webhook)?.unwrap_or_default();
-        let mut rules = rules::get(state, org, process)?;
-        let secrets = rules.controls.outbound.remove(name).unwrap_or_default();
+        let rules = rules::get(state, org, process)?;
+        let secrets = rules.controls.outbound.get(name).cloned().unwrap_or_default();
         let standing = ServiceState::read(&**self.api.groups()).map_err(Fatal)?;
-        let target = rules.outbound.remove(name).filter(|target| standing.may_send(&target.url));
+        let target = rules.outbound.get(name).filter(|target| standing.may_send(&target.url)).cloned();
         let target = target.map(|target| (target, secrets));
         let has_changed = target != self.target || counters.retries != self.counters.retries;
         self.target = target;

@@ -53,7 +53,8 @@ pub(crate) fn ready_steps(
     let has_all = |(process, access): (&String, &Access)| rights::steps(caller, process, access) == Steps::All;
     let mut barred = BTreeSet::new();
     for process in limited.keys().filter(|_| !caller.has(Grant::Journal) || !caller.has(Grant::Actions)) {
-        if tools::lack_of_agent(caller, &tools::rules(store, &caller.org, process)?).is_some() {
+        let rules = tools::rules(store, &caller.org, process)?;
+        if tools::lack_of_agent(caller, &rules).is_some() {
             barred.insert(process);
         }
     }

@@ -93,7 +93,7 @@ pub(crate) fn right(store: &dyn Read, caller: &Caller, head: &Head, access: &Acc
 }
 
 pub(crate) fn of_run(store: &dyn Read, head: &Head) -> Result<Access, Fatal> {
-    Ok(rules::get(store, &head.org, &head.process)?.access)
+    Ok(rules::get(store, &head.org, &head.process)?.access.clone())
 }
 
 pub fn is_restricted(store: &dyn Read, org: &str, process: &str) -> Result<bool, Fatal> {

@@ -4,6 +4,7 @@
 //! in the list. No work item has shown action 2, so no approval allows it yet: each one is [asked again](super::voiding).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use agentprocess::StepIndex;
 use agentprocess::json::{Object, Value};
@@ -42,7 +43,7 @@ pub(crate) struct AmendableApproval {
     /// The shown actions that are still in a list, in their order.
     listed: Vec<u32>,
     plan: Plan,
-    rules: ToolRules,
+    rules: Arc<ToolRules>,
     definitions: Object,
 }
 

@@ -1,6 +1,7 @@
 //! Shows actions as JSON (`docs/reference/profiles/actions.md`). Each page, message and command gets them from [`of_runs`].
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
@@ -94,7 +95,7 @@ struct View<'a> {
     facts: Facts<'a>,
     at: Timestamp,
     ledger: Ledger<'a>,
-    rules: ToolRules,
+    rules: Arc<ToolRules>,
     context: Context,
     definitions: Object,
     /// The view ignores the proposer's definition of this tool.
@@ -341,7 +342,7 @@ impl<'a> View<'a> {
                 | EffectState::Done(_)
                 | EffectState::Skipped => state.name(),
             };
-            let rule = shown.map_or(&self.rules, |shown| &shown.rules).rule(executed_in, &call.tool);
+            let rule = shown.map_or(&*self.rules, |shown| &shown.rules).rule(executed_in, &call.tool);
             let rule = rule.and_then(ToolRule::action);
             let call = self.call(action.call, rule);
             let arguments = Value::from(call.arguments.clone());

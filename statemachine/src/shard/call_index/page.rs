@@ -82,7 +82,8 @@ pub(crate) fn page(
         secrets.get(store, next.run)?.hide(&mut call);
         let entry = AuditEntry::read_lenient(&call);
         if let Some(tool) = entry.tool.filter(|_| entry.objection.is_present()) {
-            let display = for_people::display(&tools::rules(store, org, &entry.process)?, &entry.step, &tool);
+            let rules = tools::rules(store, org, &entry.process)?;
+            let display = for_people::display(&rules, &entry.step, &tool);
             CallListFields { display, ..CallListFields::default() }.write_fields(&mut call);
         }
         let item = Value::from(call);

@@ -28,6 +28,7 @@ mod upload;
 mod work;
 
 use std::cell::OnceCell;
+use std::sync::Arc;
 
 use agentprocess::time::Timestamp;
 use quorate_proto::bindings::RunRules;
@@ -63,7 +64,7 @@ pub(super) struct WriteCall<'a> {
     /// Whether another call used the request id. The write is refused, after the refusals that come first (ERR-ORDER).
     pub(super) id_used_by_other: bool,
     /// Read once: a write concerns one process.
-    pub(super) rules: OnceCell<RunRules>,
+    pub(super) rules: OnceCell<Arc<RunRules>>,
 }
 
 impl<'a> WriteCall<'a> {

@@ -14,6 +14,8 @@ pub mod recount;
 pub mod restore;
 mod usage;
 
+use std::sync::Arc;
+
 use agentprocess::time::Timestamp;
 use quorate_proto::codec::Named;
 use quorate_proto::counters::{CounterAnswer, CounterCommand, CounterQuery};
@@ -67,7 +69,7 @@ pub(crate) fn answer(
 }
 
 /// The process of a run, and its rules for calls. They tell a proposer whether a call can have needs.
-pub fn rules_of_run(store: &dyn Read, org: &str, run: RunId) -> Result<Option<(String, ToolRules)>, Fatal> {
+pub fn rules_of_run(store: &dyn Read, org: &str, run: RunId) -> Result<Option<(String, Arc<ToolRules>)>, Fatal> {
     let Some(head) = read::head(store, org, run)? else { return Ok(None) };
     let rules = rules::tools(store, org, &head.process)?;
     Ok(Some((head.process, rules)))

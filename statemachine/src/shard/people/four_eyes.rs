@@ -93,7 +93,8 @@ impl ExcludedPeople {
         step: StepIndex,
         is_deputy: bool,
     ) -> Result<Self, Fatal> {
-        let rules = with_implied_exclusions(store, head, process, rules::get(store, &head.org, &head.process)?)?;
+        let rules = rules::get(store, &head.org, &head.process)?;
+        let rules = with_implied_exclusions(store, head, process, &rules)?;
         let approval = approval_of(store, head, process, step)?;
         let Self(mut people) = Self::by_rules(store, head, process, &rules, step, is_deputy)?;
         if let Some(renewed) = approval.filter(|approval| *approval != step) {
@@ -206,8 +207,9 @@ pub(crate) fn with_implied_exclusions(
     store: &dyn Read,
     head: &Head,
     process: &Process,
-    mut rules: RunRules,
+    rules: &RunRules,
 ) -> Result<RunRules, Fatal> {
+    let mut rules = rules.clone();
     if rules.has_calls() && !head.test && replay::REQUESTER_EXCLUDED.applies(store)? {
         for step in &process.steps {
             if rules.excludes_requester_by_default(step) {
@@ -261,11 +263,11 @@ pub(crate) fn requester(store: &dyn Read, head: &Head) -> Result<Vec<String>, Fa
 
 /// Records the four-eyes rule of a decision in a process with bindings, even if there is none. Call it before the decision.
 pub(crate) fn record_rule(change: &mut Change, step: StepIndex, decider: &Caller) -> Result<(), Fatal> {
-    let rules::RulesRow { number, rules } = rules::row(change.store, &change.head.org, &change.head.process)?;
+    let rules::SharedRules { number, rules } = rules::row(change.store, &change.head.org, &change.head.process)?;
     if number == 0 || !replay::WIDE_FOUR_EYES.applies(change.store)? {
         return Ok(());
     }
-    let rules = with_implied_exclusions(change.store, &change.head, change.process(), rules)?;
+    let rules = with_implied_exclusions(change.store, &change.head, change.process(), &rules)?;
     let id = &change.process().steps[step].id;
     let needs_address = rules.controls.excluded.get(id).is_some_and(|rule| !rule.people_in.is_empty());
     let rule = HeldRule {

@@ -332,7 +332,7 @@ fn rules_for_auditors(
     approvals: &BTreeMap<StepIndex, Scope>,
     caller: &Caller,
 ) -> Result<Object, Fatal> {
-    let rules = four_eyes::with_implied_exclusions(change.store, &change.head, change.process(), rules.clone())?;
+    let rules = four_eyes::with_implied_exclusions(change.store, &change.head, change.process(), rules)?;
     let mut shown = AnswerRules {
         protected: rules.controls.protected,
         second_person: rules.second_person,

@@ -376,8 +376,9 @@ impl Shard<'_> {
             return Ok(Vec::new());
         }
         let waiting = queue::ends_of_run(self.later, later.run)?;
-        let outbound = rules::get(self.later, &later.org, &later.process)?.outbound.into_iter();
-        let with_end = outbound.filter(|(_, bound)| bound.on.contains(&Occasion::RunEnded)).map(|(name, _)| name);
+        let rules = rules::get(self.later, &later.org, &later.process)?;
+        let with_end = rules.outbound.iter().filter(|(_, bound)| bound.on.contains(&Occasion::RunEnded));
+        let with_end = with_end.map(|(name, _)| name.clone());
         Ok(with_end.filter(|name| waiting.iter().all(|(of, _)| of.name != *name)).collect())
     }
 

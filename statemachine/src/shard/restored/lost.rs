@@ -41,8 +41,9 @@ pub(super) fn by_process(head: &Head) -> Key {
 }
 
 pub(super) fn business_key(store: &dyn Read, head: &Head, journal: &Journal) -> Result<Option<String>, Fatal> {
-    let Some(input) = rules::get(store, &head.org, &head.process)?.key else { return Ok(None) };
-    Ok(key_of(&input, &data::inputs(journal)?).ok().flatten())
+    let rules = rules::get(store, &head.org, &head.process)?;
+    let Some(input) = &rules.key else { return Ok(None) };
+    Ok(key_of(input, &data::inputs(journal)?).ok().flatten())
 }
 
 /// The rows that similar runs share. The same requester is only a weak sign, so the caller says whether that counts.

@@ -147,9 +147,9 @@ impl<'a> Change<'a> {
     }
 
     pub(crate) fn with_owners(&self, mut receivers: Receivers) -> Result<Receivers, Fatal> {
-        let access = rules::get(self.store, &self.head.org, &self.head.process)?.access;
+        let access = &rules::get(self.store, &self.head.org, &self.head.process)?.access;
         if !access.owners.is_empty() && replay::OWNER_NOTICES.applies(self.store)? {
-            receivers = receivers.and_owners(&access);
+            receivers = receivers.and_owners(access);
         }
         Ok(receivers)
     }

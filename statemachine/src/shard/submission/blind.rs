@@ -43,7 +43,7 @@ pub(super) fn draw(change: &mut Change, step: StepIndex) -> Result<(), Fatal> {
     if !is_advisory(change.process(), step) {
         return Ok(());
     }
-    let shares = rules::get(change.store, &change.head.org, &change.head.process)?.controls.blind;
+    let shares = &rules::get(change.store, &change.head.org, &change.head.process)?.controls.blind;
     let hash = Sha256::digest(change.head.run.to_string());
     let lot = u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]) % 100;
     if shares.get(&change.process().steps[step].id).is_some_and(|percent| lot < u32::from(*percent)) {

@@ -1,6 +1,7 @@
 //! Shows calls to the people who reconcile them, or who decide whether a step is done again.
 
 use std::cmp::Reverse;
+use std::sync::Arc;
 
 use agentprocess::json::{Object, Value};
 use agentprocess::time::Timestamp;
@@ -109,7 +110,7 @@ pub(crate) fn display(rules: &ToolRules, step: &str, tool: &str) -> Option<CallD
 struct Context<'a> {
     /// The opened run. It is only read.
     change: Change<'a>,
-    rules: RunRules,
+    rules: Arc<RunRules>,
     secrets: Secrets,
     /// The id of each open approval, with the steps that its rejection would rewind.
     reworks: Vec<(String, Vec<u32>)>,

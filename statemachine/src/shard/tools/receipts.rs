@@ -139,7 +139,8 @@ fn stored_statement(
 ) -> Result<Option<Object>, Fatal> {
     let journal = Journal::new(store, head.run);
     let facts = Facts::stored(process, head, &journal);
-    statement(facts, &rules::get(store, &head.org, &head.process)?, position as StepIndex, tool)
+    let rules = rules::get(store, &head.org, &head.process)?;
+    statement(facts, &rules, position as StepIndex, tool)
 }
 
 /// Returns what a receipt states. `None` if the bindings ask for no receipt or name other tools, or if an approval is missing.

@@ -33,13 +33,13 @@ pub(crate) fn record_omitted(change: &mut Change, step: StepIndex) -> Result<(),
 }
 
 fn not_done(change: &Change, step: StepIndex, is_expected: impl Fn(&ToolRule) -> bool) -> Result<Vec<String>, Fatal> {
-    let mut rules = super::rules(change.store, &change.head.org, &change.head.process)?;
-    let Some(of_step) = rules.steps.remove(&change.process().steps[step].id) else { return Ok(Vec::new()) };
+    let rules = super::rules(change.store, &change.head.org, &change.head.process)?;
+    let Some(of_step) = rules.steps.get(&change.process().steps[step].id) else { return Ok(Vec::new()) };
     let calls = Calls::in_change(change, step)?;
     let mut tools = Vec::new();
     for (tool, rule) in of_step {
-        if rule.action().is_none() && is_expected(&rule) && !is_done(change, &calls, &tool, &rule)? {
-            tools.push(tool);
+        if rule.action().is_none() && is_expected(rule) && !is_done(change, &calls, tool, rule)? {
+            tools.push(tool.clone());
         }
     }
     Ok(tools)

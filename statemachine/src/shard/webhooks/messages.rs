@@ -22,20 +22,20 @@ pub(crate) fn add(change: &Change, before: Option<&Head>, writes: &mut WriteBatc
     if head.test || !(ends || head.items > known_items) {
         return Ok(());
     }
-    let RunRules { outbound, key, .. } = rules::get(change.store, &head.org, &head.process)?;
+    let RunRules { outbound, key, .. } = &*rules::get(change.store, &head.org, &head.process)?;
     if outbound.is_empty() {
         return Ok(());
     }
     let key = match key {
-        Some(key) => key_of(&key, &inputs(&change.journal)?).ok().flatten(),
+        Some(key) => key_of(key, &inputs(&change.journal)?).ok().flatten(),
         None => None,
     };
     let messages = messages(change, key, known_items);
     let skipped = crate::shard::restored::doubts(change.store, head.run)?.skipped_webhooks;
-    for (name, webhook) in outbound.into_iter().filter(|(name, _)| !(ends && skipped.contains(name))) {
+    for (name, webhook) in outbound.iter().filter(|(name, _)| !(ends && skipped.contains(*name))) {
         let wanted: Vec<_> = messages.iter().filter(|message| webhook.on.contains(&message.occasion)).collect();
         if !wanted.is_empty() {
-            queue::push(change.store, writes, WebhookId::new(&head.org, &head.process, &name), &wanted)?;
+            queue::push(change.store, writes, WebhookId::new(&head.org, &head.process, name), &wanted)?;
         }
     }
     Ok(())
