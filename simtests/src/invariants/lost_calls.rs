@@ -20,13 +20,10 @@ pub async fn check_page(bank: &mut Bank, case: usize, page: &Page) {
     if !bank.cases[case].has_lost_moves || bank.cases[case].has_old_start {
         return;
     }
-    let mut shown = Vec::new();
-    if page.asks("unknown_call") {
-        shown = page.orders();
-        for call in page.calls().await.iter().filter(|call| call.foreign_intent_at.is_some()) {
-            check_intent_recorded(bank, case, call);
-            shown.push(order_in(call));
-        }
+    let mut shown = if page.asks("unknown_call") { page.orders() } else { Vec::new() };
+    for call in page.calls().await.iter().filter(|call| call.foreign_intent_at.is_some()) {
+        check_intent_recorded(bank, case, call);
+        shown.push(order_in(call));
     }
     for lost in bank.entries.iter_mut().filter(|entry| entry.case == case && entry.is_lost) {
         let has_values = shown.iter().any(|order| order.resolved() == lost.order.resolved());

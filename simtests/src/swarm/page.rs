@@ -112,8 +112,20 @@ impl Page {
         !list(&self.content["returnsTo"]).is_empty()
     }
 
-    /// The calls of the run, as an owner sees them below the question. Empty for other people.
+    pub fn is_about_call(&self) -> bool {
+        self.asks("unknown_call") || self.asks("failed_call")
+    }
+
+    /// An agent escalates a failed direct call itself, so no question names it.
+    pub fn is_at_direct_call(&self) -> bool {
+        self.method() == Some(Method::Card)
+    }
+
+    /// The calls of the run, as an owner sees them below a question that can concern them. Empty for other people.
     pub async fn calls(&self) -> Vec<RecordedCall> {
+        if !self.is_about_call() && !self.is_at_direct_call() {
+            return Vec::new();
+        }
         recorded_calls(self.reader, self.id().run.to_string()).await
     }
 

@@ -16,7 +16,7 @@ use super::order::{ACCOUNTS, Order, any_amount};
 use super::page::{Page, order_in};
 use super::policy::{ASSESS, FUNDING, PAY, RECHECK, REVIEW};
 use super::requests::{self, operate};
-use super::way::{CallNumber, Method};
+use super::way::CallNumber;
 use super::{Mood, Swarm};
 use crate::clients::call::Call;
 use crate::clients::payments::claim::work;
@@ -195,7 +195,7 @@ impl Swarm {
             );
         }
         // A return cannot bring a missing result, or reconcile a call.
-        let is_about_call = page.asks("unknown_call") || page.asks("failed_call");
+        let is_about_call = page.is_about_call();
         let lacks_proposal = page.step() == PAY && run.orders.is_empty();
         add(
             if is_about_call || lacks_proposal || page.step() == ASSESS { 1 } else { 8 },
@@ -216,9 +216,8 @@ impl Swarm {
         add(1, may(Feature::Cancellation) && dice().percent(30), Button::Fail);
         add(1, may(Feature::Maximum) && page.step() == ASSESS, Button::Fail);
         add(8, page.asks("restored_run"), Button::Confirm);
-        // An agent escalates a failed direct call itself, so no question names it.
-        let is_direct = page.method() == Some(Method::Card);
-        for call in if is_about_call || is_direct { page.calls().await } else { Vec::new() } {
+        let is_direct = page.is_at_direct_call();
+        for call in page.calls().await {
             let number = CallNumber::new(&call.step, call.call);
             // The arguments of a call do not say which instalment it is.
             let order = self.bank.order_of(case, number).cloned().unwrap_or_else(|| order_in(&call));
