@@ -42,6 +42,9 @@ enum Provider {
     RefusesScopes,
     /// As the standard allows, it sends a refresh token only after `prompt=consent`.
     DemandsConsent,
+    /// Its sign-in page has another origin than its issuer.
+    SignsInElsewhere,
+    AdvertisesIss,
 }
 
 type SharedGrant = Arc<Mutex<Grant>>;
@@ -50,10 +53,13 @@ fn fields(form: &str) -> HashMap<String, String> {
     form_urlencoded::parse(form.as_bytes()).into_owned().collect()
 }
 
-async fn metadata(headers: HeaderMap) -> Response {
+async fn metadata(State(grant): State<SharedGrant>, headers: HeaderMap) -> Response {
     let url = format!("http://{}", headers["host"].to_str().unwrap());
+    let provider = grant.lock().unwrap().provider;
+    let page = if provider == Provider::SignsInElsewhere { url.replace("127.0.0.1", "localhost") } else { url.clone() };
     json_of(&json!({
-        "issuer": url, "authorization_endpoint": url, "token_endpoint": format!("{url}/token"), "scopes_supported": ["offline_access"],
+        "authorization_response_iss_parameter_supported": provider == Provider::AdvertisesIss,
+        "issuer": url, "authorization_endpoint": page, "token_endpoint": format!("{url}/token"), "scopes_supported": ["offline_access"],
     }))
 }
 
@@ -96,7 +102,7 @@ async fn protect_shop(site: &Site) -> SharedGrant {
     let shop = post(gateway_fixture::answer).with_state(site.shop.clone());
     let routes = axum::Router::new()
         .route("/mcp", shop.layer(from_fn_with_state(grant.clone(), demand_token)))
-        .route("/.well-known/oauth-authorization-server", get(metadata))
+        .route("/.well-known/oauth-authorization-server", get(metadata).with_state(grant.clone()))
         .route("/token", post(token).with_state(grant.clone()));
     site.add_server("shop", json!({ "url": format!("{}/mcp", serve(routes).await) }));
     grant
@@ -201,6 +207,25 @@ async fn each_kind_of_provider_gives_a_refresh_token_that_works() {
         grant.lock().unwrap().access = None;
         site.command("accept").await.unwrap();
     }
+}
+
+#[tokio::test]
+async fn only_a_provider_that_advertises_iss_must_send_it_and_a_wrong_one_is_never_believed() {
+    let site = Site::before_init(LONG_LEASE_S).await;
+    let grant = protect_shop(&site).await;
+    grant.lock().unwrap().provider = Provider::SignsInElsewhere;
+    log_in(&site, &grant, "code=c").await.unwrap();
+    for (provider, result) in [
+        (Provider::SignsInElsewhere, "code=c&iss=https://forged.example"),
+        (Provider::Plain, "error=access_denied&error_description=forged&iss=https://other.example"),
+        (Provider::AdvertisesIss, "error=access_denied&error_description=forged"),
+        (Provider::AdvertisesIss, "code=c"),
+    ] {
+        grant.lock().unwrap().provider = provider;
+        let error = log_in(&site, &grant, result).await.unwrap_err();
+        assert!(error.contains("in iss") && !error.contains("forged"), "{error}");
+    }
+    assert_eq!(grant.lock().unwrap().issued, 1);
 }
 
 #[tokio::test]

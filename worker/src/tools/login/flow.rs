@@ -108,7 +108,17 @@ impl<'a> Flow<'a> {
         parameter(redirect, "state") == parameter(&self.url, "state")
     }
 
+    /// rmcp checks only a redirect with a code. The text of an error can come from another provider, too (RFC 9207, 2.4).
+    fn check_issuer(&self, redirect: &Url) -> anyhow::Result<()> {
+        let promise = self.provider.additional_fields.get("authorization_response_iss_parameter_supported");
+        let issuer = parameter(redirect, "iss");
+        let is_expected = issuer.is_some() || promise.is_some_and(|promise| *promise == true);
+        ensure!(!is_expected || issuer == self.provider.issuer, "the redirect does not name its provider in iss");
+        Ok(())
+    }
+
     pub async fn finish(&self, redirect: &Url) -> anyhow::Result<SignedIn<'a>> {
+        self.check_issuer(redirect)?;
         if let Some(error) = parameter(redirect, "error") {
             bail!("the provider has refused: {}", parameter(redirect, "error_description").unwrap_or(error));
         }

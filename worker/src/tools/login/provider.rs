@@ -32,6 +32,8 @@ impl Provider {
         let http = Arc::new(self.clone());
         let mut manager = AuthorizationManager::new_with_oauth_http_client(&self.server_url, http).await?;
         manager.set_credential_store(store.clone());
+        // MCP demands `iss` only from a provider that advertises it, wherever its sign-in page is.
+        manager.set_allow_missing_response_issuer(true);
         Ok(manager)
     }
 
