@@ -38,7 +38,7 @@ pub(super) enum Prepare {
 ///
 /// To try it out:
 ///   quorate gateway init --mcp-config mcp.json --agents assistant
-///   quorate dev --gateway mcp.json --hold agent-calls --data ~/.quorate-dev
+///   quorate dev --gateway mcp.quorate.json --hold agent-calls --data ~/.quorate-dev
 ///
 /// With your server:
 ///   quorate agent-keys create gateway > ~/gateway.key

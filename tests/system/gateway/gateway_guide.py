@@ -90,7 +90,7 @@ def main() -> None:
         user.run(f"claude --print 'Write a note.' --allowedTools {NAMESPACE}")
         assert (user.project / "notes.txt").read_text() == "Hello"
 
-        in_project = "quorate dev --gateway tools.json --process a --listen 127.0.0.1:0"
+        in_project = "quorate dev --gateway mcp.quorate.json --process a --listen 127.0.0.1:0"
         printed = user.serve(in_project, user.project / ".quorate-dev")
         assert "tokens of the approvers" in printed, f"a data folder in the project needs a warning: {printed}"
     print("ok: by the guide, a write waits, is approved and executed, and the tool server reads no secret")

@@ -18,6 +18,7 @@ use crate::tools::{Content, Tool};
 /// Maximum length of a tool's name. Cursor allows 60 characters and others 64, with their own prefix.
 const NAME_CHARS: usize = 48;
 const HASH_CHARS: usize = 6;
+const COPY_EXTENSION: &str = "quorate.json";
 /// The parts of a definition that agents get.
 const PARTS: [&str; 5] = ["name", "title", "description", "inputSchema", "annotations"];
 
@@ -48,8 +49,22 @@ pub struct AcceptedTools {
     pub content: BTreeMap<String, Content>,
 }
 
+/// A file shares its accepted tools with its [copy](copy_of).
 pub fn file_of(config: &Path) -> PathBuf {
-    config.with_extension("lock.json")
+    if is_copy(config) {
+        config.with_extension("").with_extension("lock.json")
+    } else {
+        config.with_extension("lock.json")
+    }
+}
+
+/// The gateway's own copy of a file that an assistant may use, too. It is in the same folder, which `${workspaceFolder}` names.
+pub fn copy_of(config: &Path) -> PathBuf {
+    if is_copy(config) { config.to_owned() } else { config.with_extension(COPY_EXTENSION) }
+}
+
+fn is_copy(config: &Path) -> bool {
+    config.to_string_lossy().ends_with(&format!(".{COPY_EXTENSION}"))
 }
 
 fn parts(tool: &Tool) -> Value {

@@ -119,6 +119,23 @@ impl ToolServers {
     }
 }
 
+/// The user is about to replace the servers in her assistant's file with the gateway. Returns the file for the gateway.
+fn copy_config(config: &Path) -> anyhow::Result<PathBuf> {
+    let copy = accepted::copy_of(config);
+    // An earlier copy can be the only list of the servers by now.
+    if copy.exists() {
+        let is_same = std::fs::read(&copy)? == std::fs::read(config)?;
+        return Ok(if is_same { copy } else { config.to_owned() });
+    }
+    std::fs::copy(config, &copy).with_context(|| format!("cannot write {}", copy.display()))?;
+    println!(
+        "Copied {} to {}, with any credentials in it. Give the gateway this copy, so that your agent's file can change.",
+        config.display(),
+        copy.display()
+    );
+    Ok(copy)
+}
+
 impl GatewayAcceptArgs {
     pub async fn run(self) -> anyhow::Result<()> {
         let (old, new) = self.servers.compare().await?;
@@ -202,7 +219,9 @@ impl GatewayInitArgs {
                 print(&format!("Approvers do not see {pointer} of {}, since its name suggests a secret.", tool.path()));
             }
         }
+        let config = copy_config(&self.servers.mcp_config)?;
         if self.folder.fits_dev_server() {
+            let config = config.display();
             println!("Next, to try it:\n  quorate dev --gateway {config} --hold {name} --data ~/.quorate-dev");
         } else {
             println!("Next, once your server runs:\n  quorate process apply {name}");

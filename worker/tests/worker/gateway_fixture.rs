@@ -195,6 +195,8 @@ pub struct Site {
     pub fixture: Fixture,
     pub shop: Arc<Shop>,
     pub gateways: Vec<ServerProcess>,
+    /// The command through which gateways start, such as `env NAME=VALUE`.
+    pub wrapper: Vec<String>,
 }
 
 impl Site {
@@ -230,19 +232,15 @@ impl Site {
         let entry = json!({ "url": url, "headers": { "Authorization": format!("Bearer {SECRET}") } });
         fixture.write("mcp.json", &json!({ "mcpServers": { "shop": entry } }).to_string());
         fixture.write("gateway.key", &fixture.cluster.cli.agent_token("gateway").unwrap());
-        Self { fixture, shop, gateways: Vec::new() }
+        Self { fixture, shop, gateways: Vec::new(), wrapper: Vec::new() }
     }
 
     pub fn words(&self, options: &str) -> Vec<String> {
         let (folder, binary) =
             (self.fixture.path("").display().to_string(), self.fixture.worker_binary.display().to_string());
         let start = ["env", "-u", "QUORATE_SERVER", "-C", &folder, "QUORATE_TOOL_LOGINS=logins", &binary, "gateway"];
-        start
-            .into_iter()
-            .chain(options.split_whitespace())
-            .chain(["--mcp-config=mcp.json"])
-            .map(str::to_owned)
-            .collect()
+        let config = (!options.contains("--mcp-config")).then_some("--mcp-config=mcp.json");
+        start.into_iter().chain(options.split_whitespace()).chain(config).map(str::to_owned).collect()
     }
 
     /// Runs a command of `quorate gateway` to its end, and returns its output or its errors.
@@ -272,7 +270,7 @@ impl Site {
         let words = self.words(&format!("{server} --token-file=gateway.key --listen=127.0.0.1:0 {options}"));
         let log = format!("gateway-{}.log", self.gateways.len());
         let mut gateway = ServerProcess::new(words, self.fixture.path(&log));
-        gateway.start().unwrap();
+        gateway.start_with(&self.wrapper).unwrap();
         self.gateways.push(gateway);
         self.fixture.wait_for(&log, "MCP  ").await;
         let url = self.fixture.read(&log).split_once("MCP  ").unwrap().1.split_whitespace().next().unwrap().to_owned();

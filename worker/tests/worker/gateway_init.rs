@@ -158,3 +158,18 @@ async fn an_accepted_tool_that_can_store_its_result_waits_for_a_person() {
     assert!(site.shop.requests.lock().unwrap().is_empty());
     assert_contains(&agent.ask("shop__export", json!({})).await.ok(), "found");
 }
+
+#[tokio::test]
+async fn the_gateway_keeps_its_tools_when_the_assistants_file_points_to_it() {
+    let mut site = Site::before_init(LONG_LEASE_S).await;
+    site.add_desk(json!({}), &desk_tools());
+    let printed = site.command("init --agents bot --name first").await.unwrap();
+    let advised = printed.split_once("dev --gateway ").unwrap().1.split_once(' ').unwrap().0;
+    site.command(&format!("init --identity gateway --agents bot --mcp-config={advised}")).await.unwrap();
+    site.apply("agent-calls");
+    let agent = site.start(&format!("{HOLD} --mcp-config={advised}")).await;
+    site.fixture.write("mcp.json", &json!({ "mcpServers": { "company": { "url": agent.url } } }).to_string());
+    site.gateways[0].terminate().await.unwrap();
+    let agent = site.start(&format!("{HOLD} --mcp-config={advised}")).await;
+    assert_eq!(agent.desk("echo", "still here").await.ok(), "still here");
+}
