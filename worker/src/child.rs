@@ -27,17 +27,21 @@ const BAR_BYTES: usize = 4 << 10;
 
 /// The absolute path of a program, found as a shell finds it.
 pub fn find_program(name: &OsStr) -> anyhow::Result<PathBuf> {
+    find_program_from(Path::new(""), &std::env::var_os("PATH").unwrap_or_default(), name)
+}
+
+/// The same for a shell that runs in `folder`, and has this `PATH`.
+pub fn find_program_from(folder: &Path, search_path: &OsStr, name: &OsStr) -> anyhow::Result<PathBuf> {
     let is_executable =
         |path: &Path| path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0);
     let path = if name.as_encoded_bytes().contains(&b'/') {
-        let path = PathBuf::from(name);
+        let path = folder.join(name);
         ensure!(path.is_file(), "{}: no such file", path.display());
         ensure!(is_executable(&path), "{0} is not executable; run: chmod +x {0}", path.display());
         path
     } else {
-        let folders = std::env::var_os("PATH").unwrap_or_default();
-        let found = std::env::split_paths(&folders).map(|folder| folder.join(name)).find(|path| is_executable(path));
-        found.with_context(|| {
+        let mut candidates = std::env::split_paths(search_path).map(|entry| folder.join(entry).join(name));
+        candidates.find(|path| is_executable(path)).with_context(|| {
             format!("{0} is not on PATH; install it, or give its path, such as ./{0}", name.display())
         })?
     };

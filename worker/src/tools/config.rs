@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use agentprocess::json::{self, Object};
 use anyhow::{Context, anyhow, bail, ensure};
+use dotenv::{EnvLoader, EnvSequence};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -43,7 +45,7 @@ pub struct ServerConfig {
 }
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "camelCase")]
+#[serde(deny_unknown_fields, rename_all = "camelCase", expecting = "an object")]
 struct GrantEntry {
     token_url: String,
     client_id: String,
@@ -75,14 +77,13 @@ struct Entry {
     r#type: String,
     command: Option<String>,
     args: Vec<String>,
-    env: BTreeMap<String, Value>,
     env_file: Option<String>,
     cwd: Option<String>,
     #[serde(alias = "httpUrl", alias = "serverUrl")]
     url: Option<String>,
     headers: BTreeMap<String, String>,
     client_credentials: Option<GrantEntry>,
-    timeout: Option<u32>,
+    timeout: Option<Value>,
     stateless: bool,
     #[serde(flatten)]
     unknown: Map<String, Value>,
@@ -90,33 +91,48 @@ struct Entry {
 
 /// A mistake in the entry of one server does not affect the others.
 pub fn read(file: &Path) -> anyhow::Result<BTreeMap<String, anyhow::Result<ServerConfig>>> {
-    let mut text = crate::read_text(file)?;
-    // Editors allow comments and trailing commas. They become blanks, so errors keep their line and column.
-    json_strip_comments::strip(&mut text)?;
-    let mut root: Map<String, Value> = serde_json::from_str(&text)?;
+    let mut root = parse(crate::read_text(file)?)?;
     let mut nested = root.remove("mcp").and_then(|mcp| mcp.as_object().cloned()).unwrap_or_default();
     let lists = [root.remove("mcpServers"), root.remove("servers"), nested.remove("servers")];
     ensure!(lists.iter().any(Option::is_some), "it has neither mcpServers nor servers");
-    refuse_limits(&root)?;
-    refuse_limits(&nested).context("mcp")?;
+    refuse_limits(&loose(&root)?)?;
+    refuse_limits(&loose(&nested)?).context("mcp")?;
     let variables = Variables::new(file)?;
     let (mut servers, mut names) = (BTreeMap::new(), Vec::new());
-    for list in lists.into_iter().flatten() {
-        let list: BTreeMap<String, Map<String, Value>> =
-            serde_json::from_value(list).ok().context("the servers must be an object with an object for each name")?;
-        for (name, entry) in list {
+    let invalid = "the servers must be an object with an object for each name";
+    for list in lists.iter().flatten() {
+        for (name, entry) in list.as_object().context(invalid)?.iter() {
             ensure!(!names.contains(&name), "{name}: there are two servers with this name");
-            names.push(name.clone());
-            if let Some(server) = server(entry, &variables).transpose() {
-                servers.insert(name, server);
+            names.push(name);
+            if let Some(server) = server(entry.as_object().context(invalid)?.clone(), &variables).transpose() {
+                servers.insert(name.to_owned(), server);
             }
         }
     }
     Ok(servers)
 }
 
+/// Refuses a key that occurs twice, since the second could lift the limit of the first.
+fn parse(mut text: String) -> anyhow::Result<Object> {
+    // Editors allow comments and trailing commas. They become blanks, so errors keep their line.
+    json_strip_comments::strip(&mut text)?;
+    let root = json::parse(text.as_bytes(), json::DEPTH_MAX).map_err(|error| {
+        let line = text[..text.floor_char_boundary(error.offset)].split('\n').count();
+        anyhow!("line {line}: {}", error.message)
+    })?;
+    root.as_object().cloned().context("it must be an object")
+}
+
+/// The same object for serde, which rounds numbers.
+fn loose(object: &Object) -> serde_json::Result<Map<String, Value>> {
+    serde_json::from_str(&object.to_string())
+}
+
 /// Reads a tool server's entry, or returns `None` if it is switched off.
-fn server(mut entry: Map<String, Value>, variables: &Variables) -> anyhow::Result<Option<ServerConfig>> {
+fn server(mut entry: Object, variables: &Variables) -> anyhow::Result<Option<ServerConfig>> {
+    // A variable can be a number, and keeps all its digits.
+    let own_env = entry.remove("env").filter(|env| !env.is_null()).unwrap_or_else(|| Object::new().into());
+    let mut entry = loose(&entry)?;
     entry.retain(|key, value| !value.is_null() && !GRANTING.contains(&key.as_str()));
     for (key, off) in [("disabled", true), ("enabled", false), ("isActive", false)] {
         if let Some(value) = entry.remove(key)
@@ -139,8 +155,10 @@ fn server(mut entry: Map<String, Value>, variables: &Variables) -> anyhow::Resul
     if let Some(file) = expand(&entry.env_file)? {
         env = read_env_file(&file).with_context(|| format!("envFile {file}"))?;
     }
-    for (name, value) in entry.env.into_iter().filter(|(_, value)| !value.is_null()) {
-        env.insert(name, value.as_str().map_or_else(|| Ok(value.to_string()), |text| variables.expand(text))?);
+    let own_env = own_env.as_object().context("env must be an object with a value for each name")?;
+    for (name, value) in own_env.iter().filter(|(_, value)| !value.is_null()) {
+        let value = value.as_str().map_or_else(|| Ok(value.to_string()), |text| variables.expand(text))?;
+        env.insert(name.to_owned(), value);
     }
     let headers = entry.headers.into_iter().map(|(name, value)| Ok((name, variables.expand(&value)?)));
     Ok(Some(ServerConfig {
@@ -155,13 +173,17 @@ fn server(mut entry: Map<String, Value>, variables: &Variables) -> anyhow::Resul
         filter,
         is_stateless: entry.stateless,
         ignored: entry.unknown.keys().cloned().collect(),
-        // Some editors count seconds, and others milliseconds.
-        call_timeout: match entry.timeout {
-            None | Some(0) => CALL_TIMEOUT,
-            Some(seconds @ ..=3600) => Duration::from_secs(seconds.into()),
-            Some(milliseconds) => Duration::from_millis(milliseconds.into()),
-        },
+        call_timeout: entry.timeout.as_ref().map_or(Ok(CALL_TIMEOUT), call_timeout)?,
     }))
+}
+
+/// Some editors count seconds, and others milliseconds.
+fn call_timeout(value: &Value) -> anyhow::Result<Duration> {
+    Ok(match value.as_u64().context("timeout must be a whole number without quotes, such as 120")? {
+        0 => CALL_TIMEOUT,
+        seconds @ ..=3600 => Duration::from_secs(seconds),
+        milliseconds => Duration::from_millis(milliseconds),
+    })
 }
 
 fn refuse_limits(unknown: &Map<String, Value>) -> anyhow::Result<()> {
@@ -178,25 +200,13 @@ fn refuse_limits(unknown: &Map<String, Value>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Lines of `NAME=VALUE`, as shells and dotenv libraries read them, but without variables.
 fn read_env_file(file: &str) -> anyhow::Result<BTreeMap<String, String>> {
-    let mut variables = BTreeMap::new();
     let text = crate::read_text(file)?;
-    for (line, number) in text.lines().map(str::trim).zip(1..) {
-        if line.is_empty() || line.starts_with('#') {
-            continue;
-        }
-        // Without the line, which can hold a secret.
-        let invalid = || format!("line {number} is not NAME=VALUE on one line");
-        let (name, value) = line.trim_start_matches("export ").split_once('=').with_context(invalid)?;
-        let value = value.trim();
-        let value = match value.chars().next() {
-            Some(quote @ ('"' | '\'')) => value[1..].rsplit_once(quote).with_context(invalid)?.0,
-            _ => value.split_once(" #").map_or(value, |(value, _)| value.trim_end()),
-        };
-        variables.insert(name.trim().to_owned(), value.to_owned());
+    match EnvLoader::with_reader(text.as_bytes()).sequence(EnvSequence::InputOnly).load() {
+        // The whole error quotes the line, which can hold a secret.
+        Err(dotenv::Error::Parse(error, _)) => bail!("line {}: {}", error.line(), error.kind()),
+        variables => Ok(variables?.into_iter().collect()),
     }
-    Ok(variables)
 }
 
 struct Variables {

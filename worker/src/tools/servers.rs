@@ -1,6 +1,7 @@
 //! The tool servers of a worker or gateway: how it starts one or connects to it.
 
 use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -152,7 +153,8 @@ pub struct ToolServer {
 }
 
 enum Address<'a> {
-    Program(PathBuf),
+    /// The command as the entry has it. The system looks it up with the folder and the `PATH` of the entry.
+    Program(&'a Path),
     Url(&'a str, Headers),
 }
 
@@ -193,12 +195,13 @@ impl ToolServer {
     fn address(&self) -> anyhow::Result<Address<'_>> {
         match (&self.config.command, &self.config.url) {
             (Some(program), None) => {
-                let has_arguments = program.contains(' ') && !Path::new(program).exists();
+                let folder = self.config.cwd.as_deref().unwrap_or(Path::new(""));
+                ensure!(self.config.cwd.is_none() || folder.is_dir(), "cwd {}: no such folder", folder.display());
+                let search_path = self.environment().remove("PATH").unwrap_or_default();
+                let found = child::find_program_from(folder, &search_path, OsStr::new(program));
+                let has_arguments = found.is_err() && program.contains(' ') && !folder.join(program).exists();
                 ensure!(!has_arguments, "command must name only the program; put its arguments into the list args");
-                if let Some(folder) = &self.config.cwd {
-                    ensure!(folder.is_dir(), "cwd {}: no such folder", folder.display());
-                }
-                child::find_program(program.as_ref()).map(Address::Program)
+                found.map(|_| Address::Program(Path::new(program)))
             }
             (None, Some(url)) => {
                 crate::args::url(url).map_err(|error| anyhow!("url: {error}"))?;
@@ -214,11 +217,18 @@ impl ToolServer {
         }
     }
 
+    fn environment(&self) -> BTreeMap<&str, OsString> {
+        let inherited = INHERITED_VARIABLES.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
+        // An old Bash would run such a value as a function.
+        let inherited = inherited.filter(|(_, value)| !value.as_encoded_bytes().starts_with(b"()"));
+        inherited.chain(self.config.env.iter().map(|(name, value)| (name.as_str(), value.into()))).collect()
+    }
+
     /// Connects to the tool server, and returns the tools that the file permits.
     pub async fn connect(&self, children: &Children) -> anyhow::Result<(Connection, Vec<Tool>)> {
         let connect = async {
             let connection = match self.address()? {
-                Address::Program(program) => self.start(&program, children).await?,
+                Address::Program(program) => self.start(program, children).await?,
                 Address::Url(url, headers) => self.connection(self.client.connect(url, headers).await?, None),
             };
             // rmcp would answer `tools/list` from its cache for as long as the server's `ttlMs` says, and so hide a change.
@@ -266,8 +276,7 @@ impl ToolServer {
 
     async fn spawn(&self, program: &Path, discovers: bool, children: &Children) -> anyhow::Result<Connection> {
         let mut command = child::command(program, None);
-        let inherited = INHERITED_VARIABLES.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
-        command.args(&self.config.args).env_clear().envs(inherited).envs(&self.config.env);
+        command.args(&self.config.args).env_clear().envs(self.environment());
         if let Some(folder) = &self.config.cwd {
             command.current_dir(folder);
         }
