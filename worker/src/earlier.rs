@@ -106,7 +106,7 @@ async fn open(server: &Server, id: &str, url: &str) -> Result<Response, MissingF
 
 /// Describes a failed download without its URL, which opens the file for anybody.
 fn explain(error: reqwest::Error) -> String {
-    anyhow::Error::new(error.without_url()).root_cause().to_string()
+    crate::transport::root_cause(&error.without_url())
 }
 
 async fn save(mut response: Response, id: &str, path: &Path, room: u64) -> Result<EarlierFile, MissingFileReason> {

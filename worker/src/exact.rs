@@ -8,6 +8,7 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
+use std::io::ErrorKind;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -27,7 +28,7 @@ use serde_json::{Number, Value, json};
 use sse_stream::{Sse, SseStream};
 use uuid::Uuid;
 
-use crate::transport::HttpError;
+use crate::transport::{self, HttpError};
 
 pub const RESPONSE_BYTES: usize = 256 << 20;
 /// Replaces the HTTP client's time limit, which a subscription must outlast. The server ends it earlier.
@@ -130,7 +131,7 @@ impl StreamableHttpClient for ExactClient {
             return self.0.post_message(uri, message, session, token, headers).await;
         }
         let response = post(&self.0, &uri, &message, session, token, headers).await?;
-        read(response, RESPONSE_BYTES, content_as_text).await
+        read(response, &message, RESPONSE_BYTES, content_as_text).await
     }
 
     async fn delete_session(
@@ -190,9 +191,10 @@ pub async fn post(
     Ok(response)
 }
 
-/// `rewrite` gets the JSON of each message before rmcp does.
+/// Reads the response to `request`. `rewrite` gets the JSON of each message before rmcp does.
 pub async fn read(
     response: Response,
+    request: &ClientJsonRpcMessage,
     bytes_max: usize,
     rewrite: fn(&str) -> Cow<'_, str>,
 ) -> Result<StreamableHttpPostResponse, HttpError> {
@@ -209,19 +211,30 @@ pub async fn read(
     }
     let is_stream =
         header(CONTENT_TYPE.as_str()).is_some_and(|kind| kind.to_lowercase().starts_with(EVENT_STREAM_MIME_TYPE));
+    let id = if let JsonRpcMessage::Request(request) = request { json!(request.id) } else { Value::Null };
+    let too_large = transport::lost_answer(&id, &transport::too_large(bytes_max));
     let mut length = 0;
-    let chunks = response.bytes_stream().take_while(move |chunk| {
-        length += chunk.as_ref().map_or(0, Bytes::len);
-        std::future::ready(length <= bytes_max)
+    let chunks = response.bytes_stream().map_err(HttpError::Client).and_then(move |chunk| {
+        length += chunk.len();
+        std::future::ready(if length <= bytes_max {
+            Ok(chunk)
+        } else {
+            Err(HttpError::Io(ErrorKind::FileTooLarge.into()))
+        })
     });
     if status.is_success() && is_stream {
-        let events = SseStream::from_bytes_stream(chunks).map_ok(move |mut event| {
-            event.data = event.data.map(|data| rewrite(&data).into_owned());
-            event
+        let events = SseStream::from_bytes_stream(chunks).map(move |event| match event {
+            Err(SseError::Body(cause)) if cause.downcast_ref().is_some_and(is_too_large) => {
+                Ok(Sse::default().data(&too_large))
+            }
+            event => event.map(|event| rewritten(event, rewrite)),
         });
         return Ok(StreamableHttpPostResponse::Sse(events.boxed(), session));
     }
-    let body = chunks.try_collect::<Vec<_>>().await?.concat();
+    let body = match chunks.try_collect::<Vec<_>>().await {
+        Err(error) if is_too_large(&error) => too_large.into_bytes(),
+        chunks => chunks?.concat(),
+    };
     let body = String::from_utf8_lossy(&body);
     if !status.is_success() {
         return Err(HttpError::UnexpectedServerResponse(format!("HTTP {status}: {body}").into()));
@@ -230,6 +243,15 @@ pub async fn read(
     let message = serde_json::from_str::<ServerJsonRpcMessage>(&rewrite(&body));
     let message = message.map_err(|_| HttpError::UnexpectedServerResponse("it is not a JSON-RPC message".into()))?;
     Ok(StreamableHttpPostResponse::Json(message, session))
+}
+
+fn is_too_large(error: &HttpError) -> bool {
+    matches!(error, HttpError::Io(cause) if cause.kind() == ErrorKind::FileTooLarge)
+}
+
+pub fn rewritten(mut event: Sse, rewrite: fn(&str) -> Cow<'_, str>) -> Sse {
+    event.data = event.data.map(|data| rewrite(&data).into_owned());
+    event
 }
 
 /// Replaces the content of a tool's result by the text of its structured content, if it has any.

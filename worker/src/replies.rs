@@ -66,7 +66,9 @@ pub fn explain(failure: Failure) -> String {
 pub fn of_result(result: CallResult) -> CallToolResult {
     let mut own = text(result.text);
     if let Some(answer) = result.answer {
-        (own.content, own.structured_content) = (answer.content, answer.structured_content);
+        own.content = answer.content;
+        own.structured_content = answer.structured_content;
+        own.meta = answer.meta;
     }
     own.is_error = Some(result.outcome != Outcome::Done);
     own

@@ -1,5 +1,6 @@
 //! HTTP and MCP clients, for the process server and for tool servers.
 
+use std::error::Error;
 use std::io;
 use std::path::Path;
 use std::time::Duration;
@@ -16,11 +17,13 @@ use rmcp::transport::auth::AuthError;
 use rmcp::transport::streamable_http_client::{
     StreamableHttpClient, StreamableHttpClientTransportConfig, StreamableHttpError,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 pub type Mcp = RunningService<RoleClient, ()>;
 pub type HttpError = StreamableHttpError<reqwest::Error>;
 
+/// With this code, the official SDKs report that they have no answer, as in a proxy.
+pub const CONNECTION_CLOSED: i32 = -32000;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const OAUTH_RESPONSE_BYTES_MAX: usize = 1 << 20;
 const LONGEST_RETRY_AFTER: Duration = Duration::from_hours(1);
@@ -79,7 +82,7 @@ impl<'c> AsyncHttpClient<'c> for OAuthHttp<'_> {
     type Future = BoxFuture<'c, io::Result<HttpResponse>>;
 
     fn call(&'c self, request: HttpRequest) -> Self::Future {
-        let failed = |error: reqwest::Error| io::Error::other(error.without_url());
+        let failed = |error: reqwest::Error| io::Error::other(root_cause(&error.without_url()));
         Box::pin(async move {
             let mut request = reqwest::Request::try_from(request).map_err(failed)?;
             *request.timeout_mut() = Some(self.timeout);
@@ -153,10 +156,31 @@ pub fn retry_after(error: &anyhow::Error) -> Option<Duration> {
     Some(Duration::from_secs(status.retry_after.as_ref()?.parse().ok()?).min(LONGEST_RETRY_AFTER))
 }
 
+/// The JSON-RPC error that stands in for an answer which cannot be read.
+pub fn lost_answer(request_id: &Value, reason: &str) -> String {
+    json!({ "jsonrpc": "2.0", "id": request_id, "error": { "code": CONNECTION_CLOSED, "message": reason } }).to_string()
+}
+
+pub fn too_large(bytes_max: usize) -> String {
+    format!("the answer has more than {} MiB, which is the limit", bytes_max >> 20)
+}
+
 /// The innermost cause of a failed HTTP request, since the outer ones only name Rust types.
+pub fn root_cause(error: &(dyn Error + 'static)) -> String {
+    let cause = anyhow::Chain::new(error).last().map_or_default(ToString::to_string);
+    // rustls hides this error in a type without a public name.
+    if cause.contains("CaUsedAsEndEntity") {
+        return "the server uses the certificate of a CA as its own; if openssl req -x509 has made it, make it again with \
+                -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:HOST (or IP:ADDRESS)"
+            .to_owned();
+    }
+    cause
+}
+
+/// Why an MCP request has failed.
 pub fn explain(error: &anyhow::Error) -> String {
     match http_error(error) {
-        Some(HttpError::Client(cause)) => anyhow::Chain::new(cause).last().map_or_default(ToString::to_string),
+        Some(HttpError::Client(cause)) => root_cause(cause),
         Some(HttpError::Auth(AuthError::AuthorizationFailed(reason))) => reason.clone(),
         Some(HttpError::AuthRequired(cause)) => format!("the token is refused ({})", cause.www_authenticate_header),
         Some(HttpError::UnexpectedServerResponse(text)) if text.starts_with("HTTP 404") => {

@@ -1,8 +1,8 @@
 //! Tells an agent what became of its pending call.
 
 use quorate_views::pending_call::{CorrectedValue, PendingCall, Repeat, RunProgress};
-use rmcp::model::{CallToolResult, ContentBlock, MetaObject};
-use serde_json::{Map, Value, json};
+use rmcp::model::{CallToolResult, ContentBlock};
+use serde_json::{Value, json};
 
 use super::stored_answer;
 use crate::tools::CallResult;
@@ -29,12 +29,13 @@ pub fn of_call(call: &PendingCall, repeat: Option<Repeat>) -> CallToolResult {
     // A repeat stays a text, since some clients show only structured content, and would drop the notice.
     if let Some(own) = of_tool(call).filter(|_| repeat.is_none()) {
         answer.content = own.content;
+        answer.meta = own.meta;
         answer.structured_content = own.structured_content.or(answer.structured_content);
     }
     add_decisions(call, &mut answer);
     let is_corrected = !call.corrections.is_empty();
     let about = json!({ "state": state, "id": id, "isRepeat": repeat.is_some(), "isCorrected": is_corrected });
-    answer.meta = Some(MetaObject(Map::from_iter([("quorate/call".to_owned(), about)])));
+    answer.meta.get_or_insert_default().insert("quorate/call".to_owned(), about);
     answer
 }
 
@@ -62,6 +63,11 @@ fn repeat_notice(call: &PendingCall, repeat: Repeat) -> Option<String> {
              one. If you mean a second call, send it with the argument quorate_again: \"{id}\".]\n"
         )),
         Repeat::Retry if call.state.is_open() => None,
+        // A proxy reports a lost answer as an error of the tool.
+        Repeat::Retry if call.state == RunProgress::Failed => Some(format!(
+            "[Nothing was sent now. The same call has failed before, but may have taken effect. Check that first. If you still \
+             mean a second call, send it with the argument quorate_again: \"{id}\".]\n"
+        )),
         Repeat::Retry => Some(format!(
             "[Nothing was sent now. This is what became of the same call before. If you mean a second call, send it with the \
              argument quorate_again: \"{id}\".]\n"
@@ -135,10 +141,23 @@ fn add_decisions(call: &PendingCall, answer: &mut CallToolResult) {
     if sentences.is_empty() {
         return;
     }
-    let notice = sentences.join(" ");
     // A mere note leaves the tool's answer first, where programs look for it.
-    let place = if is_corrected { 0 } else { answer.content.len() };
-    answer.content.insert(place, ContentBlock::text(format!("[{notice}]")));
+    add_notice(answer, sentences.join(" "), if is_corrected { Place::First } else { Place::Last });
+}
+
+/// Where a notice stands among the blocks of an answer.
+#[derive(Clone, Copy)]
+pub enum Place {
+    First,
+    Last,
+}
+
+pub fn add_notice(answer: &mut CallToolResult, notice: String, place: Place) {
+    let index = match place {
+        Place::First => 0,
+        Place::Last => answer.content.len(),
+    };
+    answer.content.insert(index, ContentBlock::text(format!("[{notice}]")));
     match answer.structured_content.as_mut().and_then(Value::as_object_mut) {
         Some(fields) => drop(fields.insert(NOTICE_FIELD.to_owned(), notice.into())),
         None => answer.structured_content = None,

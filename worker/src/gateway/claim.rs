@@ -112,9 +112,8 @@ impl<'a> Claim<'a> {
         if !self.is_current().await {
             return CallResult::new(Outcome::NotExecuted, "The claim may have ended, or has a newer token.");
         }
-        let progress = self.agent.and_then(|agent| agent.progress.get());
         let may_write = caller.rules.need_permission(tool);
-        let mut result = slot.send(tool, &request.arguments, caller.meta(&request), may_write, progress).await;
+        let mut result = slot.send(tool, &request.arguments, caller.meta(&request), may_write, self.agent).await;
         if self.agent.is_none() {
             stored_answer::keep_error(&mut result);
         }

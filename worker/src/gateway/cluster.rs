@@ -8,8 +8,9 @@ use quorate_views::envelope::RefusalView;
 use quorate_views::pending_call::{PendingCall, PendingCallAnswer};
 use quorate_views::{Lenient, View};
 use reqwest::header::HeaderValue;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use tokio::time::{Instant, sleep_until};
+use tokio_util::sync::CancellationToken;
 
 use super::Gateway;
 use crate::server::{Bearer, CallError, SHORT_TIMEOUT, invalid_result, outcome};
@@ -31,11 +32,15 @@ pub struct Agent {
     pub bearer: Bearer,
     /// The sender of progress notifications, if the client asks for them.
     pub progress: OnceLock<ProgressSender>,
+    /// The trace context in the `_meta` of its call.
+    pub trace: OnceLock<Map<String, Value>>,
+    pub cancelled: CancellationToken,
 }
 
 impl Agent {
     pub fn new(authorization: HeaderValue) -> Self {
-        Self { bearer: Bearer { authorization, denial: OnceLock::new() }, progress: OnceLock::new() }
+        let bearer = Bearer { authorization, denial: OnceLock::new() };
+        Self { bearer, progress: OnceLock::new(), trace: OnceLock::new(), cancelled: CancellationToken::new() }
     }
 }
 

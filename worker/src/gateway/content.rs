@@ -114,8 +114,11 @@ impl Gateway {
             }
         };
         let slot = self.reserve_content(agent, server, READ_RESOURCE).await?;
+        let answer = slot.connection().read_resource(uri).await?;
         // The server's hints for caches do not hold for other agents.
-        Ok(ReadResourceResult::new(slot.connection().read_resource(uri).await?.contents))
+        let mut result = ReadResourceResult::new(answer.contents);
+        result.meta = answer.meta;
+        Ok(result)
     }
 
     pub(super) async fn get_prompt(
@@ -127,7 +130,9 @@ impl Gateway {
         let mut request = GetPromptRequestParams::new(prompt.name.as_str());
         request.arguments = asked.arguments;
         let slot = self.reserve_content(agent, server, GET_PROMPT).await?;
-        let mut result = GetPromptResult::new(slot.connection().get_prompt(request).await?.messages);
+        let answer = slot.connection().get_prompt(request).await?;
+        let mut result = GetPromptResult::new(answer.messages);
+        result.meta = answer.meta;
         result.description.clone_from(&prompt.description);
         Ok(result)
     }

@@ -29,6 +29,7 @@ use crate::exact;
 use crate::log::shorten;
 use crate::replies;
 use crate::server::{Denial, METADATA, SHORT_TIMEOUT};
+use crate::transport::root_cause;
 
 /// Maximum size of a request body. An upload of 10 MiB fits.
 const BODY_BYTES_MAX: usize = 16 << 20;
@@ -66,6 +67,8 @@ struct Params<'a> {
     name: String,
     #[serde(default)]
     uri: String,
+    #[serde(default, rename = "requestId")]
+    request_id: Value,
     #[serde(borrow, default, deserialize_with = "present")]
     arguments: Option<&'a RawValue>,
 }
@@ -226,6 +229,10 @@ impl Endpoint {
                     "Only the gateway starts runs of this process. Call the tool that you need, and it does so.";
                 tool_result(&message.id, &replies::forbidden(reason))
             }
+            ("notifications/cancelled", Some(Params { request_id, .. })) => {
+                self.gateway.running.cancel(request_id, agent);
+                self.to_cluster(agent, &parts, &body, false).await
+            }
             (method, _) => self.to_cluster(agent, &parts, &body, EXTENDED_METHODS.contains(&method)).await,
         }
     }
@@ -268,7 +275,7 @@ impl Endpoint {
         };
         let answer = match self.gateway.cluster.forward(&agent.bearer, &passed(&parts.headers), body).await {
             Ok(answer) => answer,
-            Err(error) => return unavailable(&format!("the cluster does not answer: {}", error.root_cause())),
+            Err(error) => return unavailable(&format!("the cluster does not answer: {}", root_cause(&*error))),
         };
         let (status, headers) = (answer.status(), passed(answer.headers()));
         if names_event_stream(&headers, header::CONTENT_TYPE) {

@@ -55,6 +55,17 @@ pub enum State {
     Down(String),
 }
 
+impl State {
+    /// Whether the main connection works, or has failed.
+    pub fn is_settled(&self) -> bool {
+        match self {
+            Self::Connecting => false,
+            Self::Up(main) => !main.has_ended(),
+            Self::Down(_) => true,
+        }
+    }
+}
+
 impl Link {
     pub fn new(
         name: &str,

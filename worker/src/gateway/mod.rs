@@ -27,6 +27,7 @@ mod pool;
 mod portable;
 mod progress;
 mod review;
+mod running;
 mod runs;
 mod session_log;
 mod sessions;
@@ -61,6 +62,7 @@ use self::links::Links;
 pub use self::login::GatewayLoginArgs;
 use self::metrics::Metrics;
 use self::pool::Pool;
+use self::running::RunningCalls;
 pub use self::setup::{GatewayAcceptArgs, GatewayInitArgs};
 use self::status::Status;
 use crate::log::log;
@@ -83,6 +85,7 @@ pub struct Gateway {
     admission: Admission,
     current_steps: CurrentSteps,
     links: Links,
+    running: RunningCalls,
     /// New at each start, as the sessions are.
     replica: String,
     waiting_steps: Semaphore,
@@ -119,6 +122,7 @@ impl Gateway {
             admission: Admission::default(),
             current_steps: CurrentSteps::default(),
             links: Links::default(),
+            running: RunningCalls::default(),
             replica: Uuid::new_v4().simple().to_string(),
             waiting_steps: Semaphore::new(steps::WAITING_STEPS_MAX),
             args,

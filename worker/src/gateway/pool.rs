@@ -14,17 +14,18 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::accepted::AcceptedTools;
+use super::cluster::Agent;
 use super::link::{Link, State};
 use super::metrics::{Metrics, of_server};
 use super::sessions::{ServerConnection, Session};
 use crate::log::log;
-use crate::tools::{CallResult, Connection, Liveness, Outcome, ProgressSender, Tool, Toolbox};
+use crate::tools::{CallResult, Connection, Liveness, Outcome, Tool, Toolbox};
 
 /// Time limit for a main connection that is being made, and for a free slot.
 const RESERVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A read waits longer for its slot, since no claim or lease depends on its start.
 const READ_QUEUE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Time limit for all servers at the gateway's start, and for a new session.
+/// Time limit for all servers at the gateway's start.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub struct Pool {
@@ -64,13 +65,14 @@ async fn main_connection(link: &Link) -> Result<Arc<ServerConnection>, String> {
     }
 }
 
+/// Waits for a main connection that is being replaced, since a single agent must never need a second program.
 async fn unused_connection(link: &Link) -> Result<Arc<ServerConnection>, String> {
+    drop(link.state.subscribe().wait_for(State::is_settled).await);
     let main = main_connection(link).await?;
-    if main.mark_used() && !main.has_ended() {
+    if main.mark_used() {
         return Ok(main);
     }
-    let connected = timeout(START_TIMEOUT, Box::pin(link.connect(main.server.clone()))).await;
-    connected.unwrap_or_else(|elapsed| Err(elapsed.into())).map_err(|error| {
+    Box::pin(link.connect(main.server.clone())).await.map_err(|error| {
         log!("The tool server {} starts no further session: {error:#}", link.name);
         format!("The tool server {} starts no session for you.", link.name)
     })
@@ -181,16 +183,26 @@ impl Slot<'_> {
         &self.connected.connection
     }
 
+    /// `agent` has an open request for this call. It can cancel a read, while a write must get its outcome.
     pub async fn send(
         &self,
         tool: &Tool,
         arguments: &Value,
-        meta: Map<String, Value>,
+        mut meta: Map<String, Value>,
         may_write: bool,
-        progress: Option<&ProgressSender>,
+        agent: Option<&Agent>,
     ) -> CallResult {
         let (Link { name, state, metrics, .. }, start) = (self.link, Instant::now());
-        let (result, liveness) = self.connected.connection.send(tool, arguments, meta, may_write, progress).await;
+        meta.extend(agent.and_then(|agent| agent.trace.get()).cloned().unwrap_or_default());
+        let progress = agent.and_then(|agent| agent.progress.get());
+        let call = Box::pin(self.connected.connection.send(tool, arguments, meta, may_write, progress));
+        // rmcp tells the tool server when a request is dropped.
+        let sent = match agent.filter(|_| !may_write) {
+            Some(agent) => agent.cancelled.run_until_cancelled(call).await,
+            None => Some(call.await),
+        };
+        let (result, liveness) =
+            sent.unwrap_or_else(|| (CallResult::new(Outcome::Unknown, "The request was cancelled."), Liveness::Alive));
         metrics.call_seconds.get_or_create(&of_server(name)).observe(start.elapsed().as_secs_f64());
         metrics.count_call(name, json!(result.outcome).as_str().unwrap_or_default());
         if result.outcome != Outcome::Done {

@@ -150,13 +150,19 @@ fn warning(server: &str) -> String {
 
 /// The sessions with one tool server, by agent.
 #[derive(Default)]
-pub struct Sessions(Mutex<HashMap<String, Arc<Session>>>);
+pub struct Sessions {
+    by_agent: Mutex<HashMap<String, Arc<Session>>>,
+}
 
 impl Sessions {
-    /// Drops the sessions that have ended, which stops their programs.
     fn current(&self) -> MutexGuard<'_, HashMap<String, Arc<Session>>> {
-        let mut sessions = lock(&self.0);
-        sessions.retain(|_, session| !session.has_ended());
+        let mut sessions = lock(&self.by_agent);
+        for (_, session) in sessions.extract_if(|_, session| session.has_ended()) {
+            // The main connection would keep the program, which can hold a lock that the next one needs.
+            if let Some(connected) = session.connected.get() {
+                connected.mark_lost();
+            }
+        }
         sessions
     }
 
@@ -176,6 +182,6 @@ impl Sessions {
     }
 
     pub fn close(&self) {
-        lock(&self.0).clear();
+        lock(&self.by_agent).clear();
     }
 }

@@ -36,13 +36,23 @@ pub struct WriteRequest<'a> {
     pub asked_at: Instant,
 }
 
+/// The pending call that a request has found or started.
+pub struct HeldCall {
+    pub call: PendingCall,
+    pub repeat: Option<Repeat>,
+    /// What the approver of a new call is told, if the agent has asked for the same one before.
+    pub warning: Option<String>,
+}
+
 impl WriteRequest<'_> {
-    pub async fn find_or_start(&self) -> Result<(PendingCall, Option<Repeat>), CallError> {
+    pub async fn find_or_start(&self) -> Result<HeldCall, CallError> {
         let mut place = self.gateway.admission.enter(&self.inputs.agent).await;
         let mut rounds_left = ROUNDS_MAX;
         loop {
             let new = match self.find().await? {
-                FoundCall::Repeat { repeat, call } => return Ok((*call, Some(repeat))),
+                FoundCall::Repeat { repeat, call } => {
+                    return Ok(HeldCall { call: *call, repeat: Some(repeat), warning: None });
+                }
                 FoundCall::New(new) => new,
             };
             if new.room == 0 {
@@ -57,8 +67,12 @@ impl WriteRequest<'_> {
                 continue;
             }
             rounds_left -= 1;
+            let warning = (!new.warning.is_empty()).then(|| new.earlier.clone());
             match Box::pin(self.start(new)).await {
-                Ok(id) => return Ok((self.gateway.pending_call(self.agent, &id).await?, None)),
+                Ok(id) => {
+                    let call = self.gateway.pending_call(self.agent, &id).await?;
+                    return Ok(HeldCall { call, repeat: None, warning });
+                }
                 Err(error) if error.is("conflict") && rounds_left > 0 => (),
                 Err(error) => return Err(error),
             }

@@ -17,7 +17,7 @@ const CUT_NOTE: &str = "\n[The result is cut off.]";
 pub fn to_json(answer: &CallToolResult) -> Option<String> {
     let text = answer.content.first().and_then(|block| block.as_text());
     let is_plain = text.is_some_and(|block| json!(replies::text(&block.text).content) == json!(answer.content));
-    (!is_plain || answer.structured_content.is_some()).then(|| exact::to_string(answer))
+    (!is_plain || answer.structured_content.is_some() || answer.meta.is_some()).then(|| exact::to_string(answer))
 }
 
 pub fn from_json(text: &str) -> Option<CallToolResult> {

@@ -36,6 +36,8 @@ const WITHDRAW: &str = "withdraw_action";
 const WITHOUT_STEPS: &str = "tools=none";
 /// The default time to wait, in seconds. One client gives up after five.
 const WAIT_DEFAULT_S: u64 = 4;
+/// The keys of a call's `_meta` that its tool gets. Others could change what it does, and no rule or approver sees them.
+const TRACE_KEYS: [&str; 2] = ["traceparent", "tracestate"];
 pub const LIST_TTL_MS: u64 = 60_000;
 
 #[derive(Clone)]
@@ -252,6 +254,9 @@ impl ServerHandler for Handler {
             return Err(ErrorData::invalid_params(format!("Unknown tool: {}", request.name), None));
         }
         let (agent, _) = sender(&context)?;
+        let _running = self.0.running.enter(json!(context.id), &agent);
+        let trace = TRACE_KEYS.into_iter().filter_map(|key| Some((key.to_owned(), context.meta.get(key)?.clone())));
+        drop(agent.trace.set(trace.collect()));
         let accepts_task = context.client_capabilities().is_some_and(|declared| declared.supports_tasks());
         let call =
             Box::pin(self.call(agent.clone(), &request.name, request.arguments.unwrap_or_default(), accepts_task));

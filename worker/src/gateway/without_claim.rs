@@ -11,11 +11,12 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::answer::Place;
 use super::cluster::{Agent, refusal};
 use super::pool::Slot;
 use super::session_log::SessionLog;
 use super::sessions::Session;
-use super::start::WriteRequest;
+use super::start::{HeldCall, WriteRequest};
 use super::{ANSWER_TIMEOUT, Gateway, answer, progress, tasks};
 use crate::exact;
 use crate::replies;
@@ -131,7 +132,7 @@ impl Gateway {
             checked: &checked,
             asked_at: start,
         };
-        let (call, repeat) =
+        let HeldCall { call, repeat, warning } =
             match timeout(ANSWER_TIMEOUT.saturating_sub(start.elapsed()), Box::pin(request.find_or_start())).await {
                 Ok(Ok(found)) => found,
                 Ok(Err(error @ (CallError::Refused(_) | CallError::Unauthorized(_)))) => {
@@ -144,7 +145,11 @@ impl Gateway {
         if options.accepts_task && call.state.is_open() && !answer::is_unclear(repeat) {
             return CallToolResponse::Task(tasks::created(&call));
         }
-        self.answer_of(&call, repeat).into()
+        let mut answer = self.answer_of(&call, repeat);
+        if let Some(warning) = warning.filter(|_| call.state.is_open()) {
+            answer::add_notice(&mut answer, format!("Its approver is told: {warning}"), Place::Last);
+        }
+        answer.into()
     }
 
     pub(super) fn answer_of(&self, call: &PendingCall, repeat: Option<Repeat>) -> CallToolResult {
@@ -177,7 +182,7 @@ impl Gateway {
         let mut may_retry = true;
         loop {
             let result = match self.reserve_read(agent, checked, tool).await {
-                Ok(slot) => slot.send(tool, arguments, Map::new(), false, agent.progress.get()).await,
+                Ok(slot) => slot.send(tool, arguments, Map::new(), false, Some(agent)).await,
                 Err(reason) => return replies::not_executed(&reason),
             };
             // A tool server that has restarted has lost its session. The second try has a new one.

@@ -228,7 +228,9 @@ impl Server {
             self.leave(node);
             let reason = match self.role {
                 Role::Worker => format!("{name} at {}: {}", self.url(node), shorten(&transport::explain(&error), 500)),
-                Role::Gateway | Role::Command => format!("the cluster does not answer: {}", error.root_cause()),
+                Role::Gateway | Role::Command => {
+                    format!("the cluster does not answer: {}", transport::root_cause(&*error))
+                }
             };
             let is_first = pause == FIRST_PAUSE;
             let is_down = is_first && error.downcast_ref().is_some_and(reqwest::Error::is_connect);

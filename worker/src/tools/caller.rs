@@ -224,9 +224,9 @@ impl<'a> Caller<'a> {
             CallResult::new(Outcome::NotExecuted, "The rule has changed, and the arguments have no place for its key.")
         };
         // A tool can repeat it in an error.
-        if let Some(receipt) = receipt.filter(|receipt| result.text.contains(receipt)) {
+        if let Some(receipt) = receipt {
             result.text = result.text.replace(&receipt, "[receipt]");
-            result.answer = None;
+            result.answer.take_if(|answer| exact::to_string(answer).contains(&receipt));
         }
         if let Some(permit) = permit {
             result.outcome = self.journal.end(permit, &result).await?;

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rmcp::ServiceError;
-use rmcp::model::{CallToolRequestParams, CallToolResponse, CallToolResult};
+use rmcp::model::{CallToolRequestParams, CallToolResponse, CallToolResult, MetaObject};
 use serde_json::{Map, Value};
 use tokio::time::timeout;
 
-use super::outcome::{self, CallResult, Outcome};
+use super::outcome::{self, CallResult, MCP_PREFIX, Outcome};
 use super::progress::{ProgressRouter, ProgressSender};
 use super::secrets::Secrets;
 use super::servers::Tool;
@@ -42,6 +42,14 @@ enum FailedRound {
     Later(ServiceError),
     /// The tool asks for sampling or elicitation. Nothing proves that it had no effect before.
     Question,
+}
+
+/// Removes the keys of an answer's `_meta` that are not the tool's own: MCP's describe this connection, and agents trust ours.
+pub(super) fn keep_own_meta(meta: &mut Option<MetaObject>) {
+    meta.take_if(|keys| {
+        keys.retain(|key, _| !key.starts_with(MCP_PREFIX) && !key.starts_with("quorate/"));
+        keys.is_empty()
+    });
 }
 
 impl Connection {
@@ -83,14 +91,17 @@ impl Connection {
         let answer = timeout(self.call_timeout, Box::pin(answer)).await;
         let secrets = &self.secrets;
         let (mut result, error) = match answer {
-            Ok(Ok(answer)) => return (CallResult::of_answer(secrets.hide_in(answer)), Liveness::Alive),
+            Ok(Ok(mut answer)) => {
+                keep_own_meta(&mut answer.meta);
+                return (CallResult::of_answer(secrets.hide_in(answer)), Liveness::Alive);
+            }
             Ok(Err(FailedRound::First(error))) => {
                 let error = anyhow::Error::from(error);
                 (CallResult::of_error(&error), error)
             }
             Ok(Err(FailedRound::Later(error))) => {
                 let error = anyhow::Error::from(error);
-                (CallResult::unknown(&transport::explain(&error)), error)
+                (CallResult::unknown(&outcome::explain(&error)), error)
             }
             Ok(Err(FailedRound::Question)) => return (CallResult::unknown(QUESTION), Liveness::Alive),
             Err(_) => return (CallResult::unknown("no answer"), Liveness::Alive),
@@ -121,7 +132,7 @@ impl Connection {
             return Liveness::Ended;
         }
         let has_answered = outcome == Outcome::Failed
-            || matches!(error.downcast_ref(), Some(ServiceError::McpError(_)))
+            || matches!(error.downcast_ref(), Some(ServiceError::McpError(_) | ServiceError::ResponseTooLarge { .. }))
             || http_error.and_then(transport::status) == Some(429);
         if has_answered { Liveness::Alive } else { Liveness::Doubtful }
     }

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::timeout;
 
-use super::connection::Connection;
-use crate::transport;
+use super::connection::{Connection, keep_own_meta};
+use super::outcome;
 
 /// What a server lists besides its tools.
 #[derive(Clone, Default, Deserialize, Serialize)]
@@ -53,11 +53,15 @@ impl Connection {
     }
 
     pub async fn get_prompt(&self, request: GetPromptRequestParams) -> Result<GetPromptResult, ErrorData> {
-        self.fetch(Box::pin(self.mcp.get_prompt(request))).await
+        let mut answer = self.fetch(Box::pin(self.mcp.get_prompt(request))).await?;
+        keep_own_meta(&mut answer.meta);
+        Ok(answer)
     }
 
     pub async fn read_resource(&self, uri: &str) -> Result<ReadResourceResult, ErrorData> {
-        self.fetch(Box::pin(self.mcp.read_resource(ReadResourceRequestParams::new(uri)))).await
+        let mut answer = self.fetch(Box::pin(self.mcp.read_resource(ReadResourceRequestParams::new(uri)))).await?;
+        keep_own_meta(&mut answer.meta);
+        Ok(answer)
     }
 
     /// A server without completions suggests nothing.
@@ -81,7 +85,7 @@ impl Connection {
             Ok(Err(ServiceError::McpError(error))) => {
                 Err(ErrorData::new(error.code, secrets.hide(&error.message), secrets.hide_in(error.data)))
             }
-            Ok(Err(error)) => Err(failure(&transport::explain(&error.into()))),
+            Ok(Err(error)) => Err(failure(&outcome::explain(&error.into()))),
             Err(_) => Err(failure("the tool server does not answer")),
         }
     }

@@ -8,7 +8,7 @@ use futures_util::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
 use reqwest::header::WWW_AUTHENTICATE;
 use reqwest::redirect::{Action, Attempt, Policy};
 use reqwest::{Client, Response, StatusCode};
-use rmcp::model::{ClientJsonRpcMessage, ClientRequest, JsonRpcMessage};
+use rmcp::model::{ClientJsonRpcMessage, ClientRequest, JsonRpcMessage, ServerJsonRpcMessage};
 use rmcp::transport::auth::WWWAuthenticateParams;
 use rmcp::transport::streamable_http_client::{
     SseError, StreamableHttpClient, StreamableHttpClientTransportConfig, StreamableHttpPostResponse,
@@ -27,6 +27,8 @@ const RESPONSE_BYTES_MAX: usize = 16 << 20;
 const ERROR_CHARS: usize = 2000;
 /// A shorter word of a header, such as `Bearer`, is no secret.
 const SECRET_BYTES_MIN: usize = 8;
+
+type Events = BoxStream<'static, Result<Sse, SseError>>;
 
 /// Keeps no idle connections. A request on one that the server has just closed has an unknown outcome, while a refused connection is proof.
 pub fn client(ca_file: Option<&Path>) -> anyhow::Result<Client> {
@@ -68,15 +70,14 @@ impl ToolClient {
         transport::connect(self, config.custom_headers(headers)).await
     }
 
-    fn with_progress(&self, answer: StreamableHttpPostResponse) -> StreamableHttpPostResponse {
-        let StreamableHttpPostResponse::Sse(events, session) = answer else { return answer };
+    fn with_progress(&self, events: Events) -> Events {
         let router = self.progress.clone();
-        let events = events.inspect_ok(move |event| {
+        let deliver = move |event: &Sse| {
             if let Ok(message) = serde_json::from_str(event.data.as_deref().unwrap_or_default()) {
                 router.deliver(&message);
             }
-        });
-        StreamableHttpPostResponse::Sse(events.boxed(), session)
+        };
+        events.inspect_ok(deliver).boxed()
     }
 
     async fn post(
@@ -87,15 +88,21 @@ impl ToolClient {
         token: Option<String>,
         headers: &Headers,
     ) -> Result<StreamableHttpPostResponse, HttpError> {
-        let result = if exact::is_call(&message) || lists_tools(&message) {
+        let result = if follows_handshake(&message) {
             let wants_progress = progress::set_token(&mut message);
             let response = exact::post(&self.http, &uri, &message, session, token.clone(), headers.clone()).await?;
             if let Some(scope) = missing_scope(&response) {
                 let problem = self.authorization.explain_missing_scope(&scope).await;
                 return Err(HttpError::UnexpectedServerResponse(format!("HTTP 403: {problem}").into()));
             }
-            let answer = exact::read(response, RESPONSE_BYTES_MAX, readable).await;
-            if wants_progress { answer.map(|answer| self.with_progress(answer)) } else { answer }
+            match exact::read(response, &message, RESPONSE_BYTES_MAX, readable).await {
+                Ok(StreamableHttpPostResponse::Sse(events, session)) if wants_progress => {
+                    Ok(StreamableHttpPostResponse::Sse(self.with_progress(events), session))
+                }
+                // The status is the evidence for the outcome of a call, and for the state of a connection.
+                Err(error) if !exact::is_call(&message) && !lists_tools(&message) => rpc_error_in(&error).ok_or(error),
+                answer => answer,
+            }
         } else {
             self.http.post_message(uri, message, session, token.clone(), headers.clone()).await
         };
@@ -104,6 +111,21 @@ impl ToolClient {
             result => result,
         }
     }
+}
+
+/// rmcp makes the handshake itself, since it knows how each revision of MCP refuses that of another.
+fn follows_handshake(message: &ClientJsonRpcMessage) -> bool {
+    let JsonRpcMessage::Request(sent) = message else { return false };
+    !matches!(sent.request, ClientRequest::InitializeRequest(_) | ClientRequest::DiscoverRequest(_))
+}
+
+/// MCP 2026-07-28 sends some errors with a status of their own, such as that for an unknown method.
+fn rpc_error_in(error: &HttpError) -> Option<StreamableHttpPostResponse> {
+    let HttpError::UnexpectedServerResponse(text) = error else { return None };
+    let (_, body) = text.split_once(": ").filter(|_| matches!(transport::status(error), Some(400 | 404)))?;
+    let message: ServerJsonRpcMessage = serde_json::from_str(&readable(body)).ok()?;
+    let is_answer = matches!(&message, JsonRpcMessage::Error(error) if error.id.is_some());
+    is_answer.then_some(StreamableHttpPostResponse::Json(message, None))
 }
 
 fn lists_tools(message: &ClientJsonRpcMessage) -> bool {
@@ -162,6 +184,7 @@ impl StreamableHttpClient for ToolClient {
         self.http.delete_session(uri, session, token, headers).await
     }
 
+    /// The answer to a call comes here if the server has closed the call's own stream.
     async fn get_stream(
         &self,
         uri: Arc<str>,
@@ -169,9 +192,10 @@ impl StreamableHttpClient for ToolClient {
         last_event: Option<String>,
         _: Option<String>,
         headers: Headers,
-    ) -> Result<BoxStream<'static, Result<Sse, SseError>>, HttpError> {
+    ) -> Result<Events, HttpError> {
         let token = self.authorization.token().await?;
-        self.http.get_stream(uri, session, last_event, token, headers).await
+        let events = self.http.get_stream(uri, session, last_event, token, headers).await?;
+        Ok(self.with_progress(events.map_ok(|event| exact::rewritten(event, readable)).boxed()))
     }
 }
 

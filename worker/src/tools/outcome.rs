@@ -13,7 +13,7 @@ use serde_json::{Map, Value, json};
 
 use super::stdio;
 use crate::exact;
-use crate::transport::{self, HttpError};
+use crate::transport::{self, CONNECTION_CLOSED, HttpError};
 
 /// The exit status with which a program says that it has sent nothing. It is the number of `ECONNREFUSED`. Common programs use the
 /// statuses of sysexits.h and all up to 101 (curl) also after an effect.
@@ -23,11 +23,11 @@ const STATUS_UNKNOWN: u8 = 75;
 /// The exit status of timeout(1) after a time-out.
 const STATUS_TIMED_OUT: u8 = 124;
 
-/// With these codes, the official SDKs report that they have no answer, as in a proxy.
-pub const CONNECTION_CLOSED: i32 = -32000;
+/// Like [`CONNECTION_CLOSED`], this code says that an official SDK has no answer.
 const REQUEST_TIMEOUT: i32 = -32001;
-/// rmcp reports a lost answer as an internal error. That has a key with this start in its data, or the next message.
-const RMCP_MARK: &str = "io.modelcontextprotocol/";
+/// The start of the keys that MCP reserves.
+pub const MCP_PREFIX: &str = "io.modelcontextprotocol/";
+/// rmcp reports a lost answer as an internal error. That has a reserved key in its data, or this message.
 const RMCP_LOST_STREAM: &str = "Session expired (HTTP 404)";
 /// Servers of the official SDKs answer with status 400 and these words if they do not know a session.
 const UNKNOWN_SESSION: [&str; 2] = ["Bad Request: No valid session ID", "Bad Request: Server not initialized"];
@@ -117,9 +117,12 @@ impl CallResult {
     }
 
     pub fn of_error(error: &anyhow::Error) -> Self {
-        let cause = transport::explain(error);
+        let cause = explain(error);
         if let Some(ServiceError::McpError(error)) = error.downcast_ref() {
             return Self::new(outcome_of_rpc_error(error), cause);
+        }
+        if let Some(ServiceError::ResponseTooLarge { .. }) = error.downcast_ref() {
+            return Self::unknown(&cause);
         }
         let is_unsent = || error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>()).any(stdio::is_unsent);
         let outcome = match transport::http_error(error) {
@@ -134,9 +137,17 @@ impl CallResult {
     }
 }
 
+/// Why a request to a tool server has failed, with the exact numbers of its error.
+pub fn explain(error: &anyhow::Error) -> String {
+    match error.downcast_ref() {
+        Some(ServiceError::ResponseTooLarge { max_line_length }) => transport::too_large(*max_line_length),
+        _ => exact::unmark(&transport::explain(error)),
+    }
+}
+
 fn outcome_of_rpc_error(error: &ErrorData) -> Outcome {
     let mut keys = error.data.iter().filter_map(Value::as_object).flat_map(Map::keys);
-    let is_of_rmcp = error.message == RMCP_LOST_STREAM || keys.any(|key| key.starts_with(RMCP_MARK));
+    let is_of_rmcp = error.message == RMCP_LOST_STREAM || keys.any(|key| key.starts_with(MCP_PREFIX));
     match error.code.0 {
         // The Python SDK uses the statuses of HTTP.
         CONNECTION_CLOSED | REQUEST_TIMEOUT | 408 | 500..=599 => Outcome::Unknown,

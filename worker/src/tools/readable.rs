@@ -1,6 +1,6 @@
 //! Prepares a message of a tool server for rmcp, which would round its numbers, and drop a message that it cannot parse.
 //!
-//! The numbers of structured content and of schemas become [exact]. A JavaScript server can cut a text within an emoji, and send
+//! The numbers of structured content, schemas, `_meta` and the data of errors become [exact]. A JavaScript server can cut a text within an emoji, and send
 //! `\ud83d`. That becomes U+FFFD. A part that is nested too deeply becomes a string with its JSON. Any other broken answer becomes an
 //! error for its request, whose call would otherwise wait until the time-out.
 
@@ -8,11 +8,10 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use rmcp::model::ServerJsonRpcMessage;
+use serde_json::Value;
 use serde_json::value::RawValue;
-use serde_json::{Value, json};
 
-use super::outcome::CONNECTION_CLOSED;
-use crate::exact;
+use crate::{exact, transport};
 
 /// Maximum nesting depth of a message, well below the limits of `serde_json` and of the cluster.
 const DEPTH_MAX: usize = 32;
@@ -39,18 +38,26 @@ pub fn readable(text: &str) -> Cow<'_, str> {
     if is_message(&rewritten) || !is_answer {
         return rewritten.into();
     }
-    let error = json!({ "code": CONNECTION_CLOSED, "message": "the answer of the tool server is invalid" });
-    json!({ "jsonrpc": "2.0", "id": message["id"], "error": error }).to_string().into()
+    transport::lost_answer(&message["id"], "the answer of the tool server is invalid").into()
 }
 
 /// Marks the exact numbers in a message's data, or returns `None` if it has none. Other numbers stay, since rmcp has types for them.
 fn with_exact_data(text: &str) -> Option<String> {
     let marked = exact::mark(text).ok().filter(|marked| marked.trim_end() != text.trim_end())?;
     let marked: Value = serde_json::from_str(&marked).ok()?;
-    let tools = 0..marked["result"]["tools"].as_array().map_or(0, Vec::len);
-    let schemas = tools.flat_map(|index| ["input", "output"].map(|side| format!("/result/tools/{index}/{side}Schema")));
+    let in_each = |list: &str, field: &str| -> Vec<_> {
+        let indexes = 0..marked["result"][list].as_array().map_or(0, Vec::len);
+        indexes.map(|index| format!("/result/{list}/{index}/{field}")).collect()
+    };
+    let pointers = [
+        ["/result/structuredContent", "/result/_meta", "/error/data"].map(str::to_owned).to_vec(),
+        in_each("tools", "inputSchema"),
+        in_each("tools", "outputSchema"),
+        in_each("content", "_meta"),
+        in_each("contents", "_meta"),
+    ];
     let mut message = exact::rounded(&marked);
-    for pointer in schemas.chain(["/result/structuredContent".to_owned()]) {
+    for pointer in pointers.concat() {
         if let Some((rounded, whole)) = message.pointer_mut(&pointer).zip(marked.pointer(&pointer)) {
             rounded.clone_from(whole);
         }

@@ -21,12 +21,13 @@ use super::connection::Connection;
 use super::destination;
 use super::http::{self, ToolClient};
 use super::login::Login;
+use super::outcome;
 use super::secrets::{Secrets, Tokens};
 use super::stdio::Pipes;
 use crate::child::{self, Child, Children, Exit};
 use crate::exact::Headers;
 use crate::log::log;
-use crate::transport::{self, Mcp};
+use crate::transport::Mcp;
 
 /// The variables that a server's program gets besides those of its entry. Others can have the secrets of other servers. The official
 /// SDKs pass on the same.
@@ -241,7 +242,7 @@ impl ToolServer {
 
     /// The cause of a failed [`connect`](Self::connect) or [`tools`](Self::tools), without credentials.
     pub fn explain(&self, error: &anyhow::Error) -> String {
-        self.secrets.hide(&transport::explain(error))
+        self.secrets.hide(&outcome::explain(error))
     }
 
     /// The present tools that the file permits.
