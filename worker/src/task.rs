@@ -178,6 +178,11 @@ impl Usage {
         let turns = count(&["turns"]).unwrap_or(usage.is_object().into());
         self.turns = self.turns.saturating_add(u32::try_from(turns).unwrap_or(u32::MAX));
         self.input_tokens += count(&["inputTokens", "input_tokens", "prompt_tokens"]).unwrap_or(0);
+        // Anthropic's `input_tokens` leave out the cache. The other names include it.
+        if usage["input_tokens"].is_u64() {
+            let cached = ["cache_creation_input_tokens", "cache_read_input_tokens"];
+            self.input_tokens += cached.into_iter().filter_map(|name| count(&[name])).sum::<u64>();
+        }
         self.output_tokens += count(&["outputTokens", "output_tokens", "completion_tokens"]).unwrap_or(0);
     }
 

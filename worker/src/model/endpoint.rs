@@ -8,10 +8,19 @@ use reqwest::{RequestBuilder, Url};
 use serde_json::Value;
 
 use super::rejection::{Kind, Rejection};
+use super::responses;
+use crate::transport;
 
 pub const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 pub const REQUEST_TIMEOUT: Duration = Duration::from_mins(10);
 const RESPONSE_BYTES_MAX: usize = 32 << 20;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Api {
+    ChatCompletions,
+    /// See [`responses`].
+    Responses,
+}
 
 pub struct Endpoint {
     http: reqwest::Client,
@@ -44,10 +53,14 @@ impl Endpoint {
         }
     }
 
-    /// Returns a response that has a choice.
-    pub async fn complete(&self, request: String, timeout: Duration) -> Result<Value, Rejection> {
-        let post = self.http.post(quorate_views::chat::url(&self.base_url, "chat/completions"));
-        let response = self.send(post.header(CONTENT_TYPE, "application/json").body(request), timeout).await?;
+    /// Returns a chat completion that has a choice.
+    pub async fn complete(&self, api: Api, request: String, timeout: Duration) -> Result<Value, Rejection> {
+        let route = if api == Api::Responses { "responses" } else { "chat/completions" };
+        let post = self.http.post(quorate_views::chat::url(&self.base_url, route));
+        let mut response = self.send(post.header(CONTENT_TYPE, "application/json").body(request), timeout).await?;
+        if api == Api::Responses {
+            response = responses::to_completion(response);
+        }
         let choice = &response["choices"][0];
         // OpenRouter has sent the status 200 before the provider behind it fails.
         if let Some(failed) = [choice, &response].into_iter().find(|part| part["error"].is_object()) {
@@ -90,5 +103,5 @@ impl Endpoint {
 }
 
 fn no_response(error: reqwest::Error) -> Rejection {
-    Rejection::new(Kind::Outage, anyhow::Error::new(error.without_url()).root_cause().to_string())
+    Rejection::new(Kind::Outage, transport::root_cause(&error.without_url()))
 }

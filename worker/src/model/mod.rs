@@ -2,7 +2,7 @@
 //!
 //! Providers report the same cause with different statuses: 400 can mean a wrong key, an unknown model, no credit, or something
 //! odd in one step. So a refusal without a clear cause is followed by a probe, a tiny request with the same options and tools.
-//! If that is refused too, the worker is broken. If not, the cause is in the step.
+//! If that is refused too, the worker is broken. If not, the cause is in the step. A probe also finds a model that needs the Responses API.
 
 mod context;
 mod conversation;
@@ -13,9 +13,10 @@ mod links;
 mod rejection;
 mod reply;
 mod request;
+mod responses;
 mod schema;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use anyhow::{Context, anyhow, ensure};
 use prometheus_client::metrics::counter::Counter;
@@ -23,7 +24,7 @@ use quorate_views::chat::{Dialect, Feature, LearnedDialect};
 use serde_json::{Map, Value, json};
 
 pub use self::conversation::Conversation;
-use self::endpoint::{CHECK_TIMEOUT, Endpoint, REQUEST_TIMEOUT};
+use self::endpoint::{Api, CHECK_TIMEOUT, Endpoint, REQUEST_TIMEOUT};
 use self::functions::Functions;
 pub use self::functions::ONLY_PROPOSES;
 pub use self::functions::message;
@@ -43,6 +44,8 @@ pub struct Model {
     name: String,
     endpoint: Endpoint,
     dialect: LearnedDialect,
+    /// Set once a probe has shown that chat completions do not work.
+    other_api: OnceLock<Api>,
     /// The fields that all requests have.
     parameters: Map<String, Value>,
     toolbox: Arc<Toolbox>,
@@ -72,6 +75,7 @@ impl Model {
             name: name.clone(),
             endpoint: Endpoint::new(url, http).with_context(in_url)?,
             dialect: LearnedDialect::default(),
+            other_api: OnceLock::new(),
             parameters,
             toolbox,
             max_turns: args.max_turns,
@@ -107,20 +111,34 @@ impl Model {
         }
     }
 
+    fn api(&self) -> Api {
+        self.other_api.get().copied().unwrap_or(Api::ChatCompletions)
+    }
+
     /// A rejection is an outage, or shows that the worker is broken.
     async fn probe(&self, tools: &[Value]) -> Result<(), Rejection> {
         let mut dialect = self.dialect.get();
+        let mut api = self.api();
+        let mut is_advised = false;
         loop {
-            let (body, used) = Request::probe(tools, &self.parameters, dialect);
-            let rejection = match self.endpoint.complete(body, CHECK_TIMEOUT).await {
+            let (body, used) = Request::probe(tools, &self.parameters, api, dialect);
+            let rejection = match self.endpoint.complete(api, body, CHECK_TIMEOUT).await {
                 Ok(response) => {
+                    if api != Api::ChatCompletions {
+                        self.other_api.get_or_init(|| api);
+                    }
                     self.used_tokens.inc_by(response["usage"]["total_tokens"].as_u64().unwrap_or(0));
                     return Ok(());
                 }
                 Err(rejection) => rejection,
             };
+            is_advised |= rejection.advises_responses();
             match rejection.refused(&used) {
                 Some(feature) => dialect = dialect.without(feature),
+                // Only as the last resort, since a proxy can pass on that advice and lack the route.
+                None if is_advised && api == Api::ChatCompletions && rejection.kind == Kind::Refused => {
+                    api = Api::Responses;
+                }
                 None if matches!(rejection.kind, Kind::TooLong | Kind::Filtered | Kind::Refused) => {
                     return Err(Rejection { kind: Kind::BadOptions, ..rejection });
                 }
@@ -138,8 +156,9 @@ impl Model {
     ) -> Result<Value, Rejection> {
         let (mut dialect, mut has_probed) = (*known, false);
         loop {
-            let (body, used) = request.write(&self.parameters, dialect);
-            let rejection = match self.endpoint.complete(body, REQUEST_TIMEOUT).await {
+            let api = self.api();
+            let (body, used) = request.write(&self.parameters, api, dialect);
+            let rejection = match self.endpoint.complete(api, body, REQUEST_TIMEOUT).await {
                 Ok(response) => {
                     self.dialect.keep(dialect);
                     *known = dialect;
@@ -151,6 +170,10 @@ impl Model {
             if feature.is_none() && matches!(rejection.kind, Kind::Refused | Kind::TooLong) {
                 if !std::mem::replace(&mut has_probed, true) {
                     self.probe(request.tools).await?;
+                }
+                if self.api() != api {
+                    progress.log(&format!("asking the model with the Responses API, after: {rejection}"));
+                    continue;
                 }
                 // The probe has the same parameters, so the cause is the schema, a file or the text.
                 let parameters = [Feature::Temperature, Feature::MaxTokens, Feature::ToolsWithReasoning];

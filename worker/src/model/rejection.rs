@@ -13,7 +13,8 @@ const REASON_CHARS: usize = 500;
 const KEY_BYTES_MIN: usize = 6;
 /// The longest pause that a provider can ask for. A wrong header must not stop a step for days.
 const PAUSE_MAX: Duration = Duration::from_hours(1);
-const NO_CREDIT: [&str; 3] = ["insufficient_quota", "credit balance", "billing_hard_limit"];
+const NO_CREDIT: [&str; 5] =
+    ["insufficient_quota", "credit balance", "credit_balance", "billing_hard_limit", "billing_not_active"];
 const TOO_LONG: [&str; 9] = [
     "context_length",
     "context length",
@@ -66,7 +67,8 @@ impl Rejection {
         if key.len() >= KEY_BYTES_MIN {
             reason = reason.replace(key, "***");
         }
-        let lower = reason.to_lowercase();
+        // New codes keep the type of the older ones.
+        let lower = format!("{reason} {}", error["type"]).to_lowercase();
         let has = |words: &[&str]| words.iter().any(|word| lower.contains(word));
         let kind = match status {
             401 => Kind::BadKey,
@@ -87,6 +89,11 @@ impl Rejection {
         let pause = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
         let reason = shorten(&reason.split_whitespace().collect::<Vec<_>>().join(" "), REASON_CHARS);
         Self { kind, status: Some(status), reason, pause: pause.map(|pause| pause.min(PAUSE_MAX)) }
+    }
+
+    /// Whether the server tells its client to use the Responses API.
+    pub fn advises_responses(&self) -> bool {
+        self.reason.contains("/responses")
     }
 
     /// The feature of the request that the reason names.

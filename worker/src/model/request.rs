@@ -4,7 +4,9 @@ use agentprocess::json::Object;
 use quorate_views::chat::{Dialect, Feature};
 use serde_json::{Map, Value, json};
 
+use super::endpoint::Api;
 use super::files::Files;
+use super::responses;
 use super::schema::Schemas;
 use crate::exact;
 
@@ -21,16 +23,18 @@ pub struct Request<'a> {
 
 impl Request<'_> {
     /// Returns the body, and the features that it uses. Those that are the smallest loss come first.
-    pub fn write(self, parameters: &Map<String, Value>, dialect: Dialect) -> (String, Vec<Feature>) {
+    pub fn write(self, parameters: &Map<String, Value>, api: Api, dialect: Dialect) -> (String, Vec<Feature>) {
         let mut fields = parameters.clone();
         let mut used = adapt(&mut fields, dialect);
         if !self.tools.is_empty() {
             fields.insert("tools".into(), self.tools.into());
             fields.insert("tool_choice".into(), if self.schemas.is_some() { "none" } else { "auto" }.into());
-            if dialect.takes(Feature::ToolsWithReasoning) {
-                used.push(Feature::ToolsWithReasoning);
-            } else {
-                fields.insert("reasoning_effort".into(), "none".into());
+            match api {
+                Api::Responses => (),
+                Api::ChatCompletions if dialect.takes(Feature::ToolsWithReasoning) => {
+                    used.push(Feature::ToolsWithReasoning);
+                }
+                Api::ChatCompletions => drop(fields.insert("reasoning_effort".into(), "none".into())),
             }
         }
         let schemas = self.schemas.filter(|_| !fields.contains_key("response_format"));
@@ -44,13 +48,21 @@ impl Request<'_> {
             used.extend(self.files.attach(&mut message["content"], dialect));
         }
         fields.insert("messages".into(), messages.into());
+        if api == Api::Responses {
+            fields = responses::from_chat(fields);
+        }
         (exact::to_string(&fields), used)
     }
 
-    pub fn probe(tools: &[Value], parameters: &Map<String, Value>, dialect: Dialect) -> (String, Vec<Feature>) {
+    pub fn probe(
+        tools: &[Value],
+        parameters: &Map<String, Value>,
+        api: Api,
+        dialect: Dialect,
+    ) -> (String, Vec<Feature>) {
         // With the user's response format `json_object`, OpenAI insists on the word JSON.
         let messages = [json!({ "role": "user", "content": "This is a test. Answer with an empty JSON object." })];
-        Request { messages: &messages, files: &Files::default(), tools, schemas: None }.write(parameters, dialect)
+        Request { messages: &messages, files: &Files::default(), tools, schemas: None }.write(parameters, api, dialect)
     }
 }
 

@@ -26,7 +26,7 @@ impl Request {
 
     /// The worker's own test of the connection has no instructions.
     pub fn is_probe(&self) -> bool {
-        self.messages()[0]["role"] != "system"
+        self.body.get("input").unwrap_or(&self.body["messages"])[0]["role"] != "system"
     }
 
     pub fn tool_names(&self) -> Vec<&str> {

@@ -49,6 +49,7 @@ mod providers;
 mod reference_data;
 mod refunds;
 mod relay;
+mod responses;
 mod results;
 mod retail;
 mod sample;

@@ -240,7 +240,7 @@ async fn a_free_form_output_works_where_only_strict_schemas_are_taken() {
 }
 
 /// Starts a run whose step `work` follows a step with five files.
-async fn start_with_files(fixture: &Fixture) -> String {
+pub async fn start_with_files(fixture: &Fixture) -> String {
     let run = fixture.start("files", "pay").await;
     let files: [(&str, &str, &[u8]); 5] = [
         ("scan.pdf", "application/octet-stream", b"%PDF-1.7 scan"),
@@ -322,6 +322,9 @@ async fn a_wrong_key_or_name_or_no_credit_stops_the_worker_and_escalates_nothing
         (openrouter_error(402, "Insufficient credits"), "needs more credit"),
         (error(429, "insufficient_quota", "You exceeded your current quota"), "needs more credit"),
         (error(400, "invalid_request_error", "Your credit balance is too low"), "needs more credit"),
+        (error(429, "credit_balance_exhausted", "You have no credits remaining."), "needs more credit"),
+        (error(429, "billing_not_active", "Your account is not active."), "billing_not_active"),
+        ((429, json!({ "error": { "message": "Limit reached.", "type": "insufficient_quota" } })), "needs more credit"),
         ((200, json!("<html>Sign in</html>")), "a web page"),
     ] {
         let run = fixture.start("job", "pay").await;

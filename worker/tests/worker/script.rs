@@ -138,3 +138,16 @@ async fn a_script_calls_the_program_of_its_worker_after_an_upgrade_has_replaced_
     fixture.accepted(&run).await;
     assert_contains(&fixture.read("help"), "Usage: quorate call ");
 }
+
+#[tokio::test]
+async fn cached_tokens_are_counted_once() {
+    let fixture = Fixture::new(1, LONG_LEASE_S).await;
+    for input in [r#""input_tokens": 10"#, r#""prompt_tokens": 910"#] {
+        let usage =
+            format!(r#"{{"model": "m", {input}, "cache_creation_input_tokens": 200, "cache_read_input_tokens": 700}}"#);
+        fixture.script(&format!(r#"echo '{{"output": {{"text": "ok"}}, "summary": "Done.", "usage": {usage}}}'"#));
+        let run = fixture.start("job", "count").await;
+        fixture.once("-- ./script").await.unwrap();
+        assert_contains(&fixture.story(&run), "910 input tokens");
+    }
+}
