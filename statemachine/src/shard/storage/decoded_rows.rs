@@ -70,7 +70,7 @@ mod tests {
         let (cache, mut store) = (DecodedRows::<Arc<String>>::new(), MemoryStore::default());
         let mut write_and_read = |text: &str| {
             store.put(Key::Clock.encode(), codec::encode(&text));
-            let found = cache.read::<String>(&store, &Key::Clock).unwrap().unwrap();
+            let found = cache.read::<String>(&store, &Key::Clock).expect("a valid row").expect("a row");
             assert_eq!(*found, text);
             found
         };
