@@ -117,4 +117,4 @@ def prove(bed: Bed, apis: Apis) -> None:
     places |= {str(file.relative_to(bed.folder)): file.read_bytes().decode(errors="replace") for file in files}
     assert "mcp.lock.json" in places and gateway.log.name in places
     with_a_key = [place for place, text in places.items() if ARGUMENT_KEY in text or VARIABLE_KEY in text]
-    assert with_a_key == ["mcp.json"], with_a_key
+    assert sorted(with_a_key) == ["mcp.json", "mcp.quorate.json"], with_a_key
