@@ -82,7 +82,11 @@ impl Intents {
         foreign.remove(intents.own.as_str());
         if !foreign.is_empty() {
             let known = known_calls(ledger, new.calls.position as StepIndex)?;
-            foreign.retain(|name, _| !known.contains(*name));
+            foreign.retain(|name, (_, is_corrected)| match known.get(*name) {
+                Some(KnownAs::Proposal) => *is_corrected,
+                Some(KnownAs::Effect) => false,
+                None => true,
+            });
         }
         let as_effect = |(at, is_corrected)| EarlierEffect::OtherCluster { at, is_corrected };
         intents.unexplained = foreign.into_values().map(as_effect).collect();
@@ -156,24 +160,37 @@ fn listed_calls(clearance: &Clearance) -> BTreeMap<&str, (Option<Timestamp>, boo
     calls
 }
 
+enum KnownAs {
+    /// It does not explain a corrected call. The agent can mean that call with another proposal, in its own words.
+    Proposal,
+    /// The run has the call itself, or the correction.
+    Effect,
+}
+
 /// The names of the calls that the run has begun, and of the actions that will look for their own object before their call.
-fn known_calls(ledger: &Ledger<'_>, step: StepIndex) -> Result<BTreeSet<String>, Fatal> {
+fn known_calls(ledger: &Ledger<'_>, step: StepIndex) -> Result<BTreeMap<String, KnownAs>, Fatal> {
     let facts = ledger.facts;
-    let mut names = BTreeSet::new();
+    let mut names = BTreeMap::new();
     let Some(start) = start_request(facts)? else { return Ok(names) };
     let mut listed = BTreeSet::from_iter(ledger.queue(step));
     if replay::EFFECTS_OF_RUN.applies(facts.store())? {
         listed = earlier::explained_actions(ledger);
         for other in 0..facts.process.steps.len() {
             let calls = Calls::with_written(facts, position(other)?)?;
-            names.extend(calls.of_action(None).map(|(_, row)| object_name(&facts.head.org, &row.key())));
+            names.extend(
+                calls.of_action(None).map(|(_, row)| (object_name(&facts.head.org, &row.key()), KnownAs::Effect)),
+            );
         }
     }
     for number in 1..=ledger.plan.last {
-        if listed.contains(&number) || ActionRow::of(facts, number)?.call.is_some() {
+        let has_call = ActionRow::of(facts, number)?.call.is_some();
+        if listed.contains(&number) || has_call {
             let effect = Effect::of(facts, number)?;
             if effect.missing_result.is_none() {
-                names.insert(name_of_action(facts, &start, &effect)?);
+                let known = names.entry(name_of_action(facts, &start, &effect)?).or_insert(KnownAs::Proposal);
+                if has_call || lineage::is_corrected(facts, number)? {
+                    *known = KnownAs::Effect;
+                }
             }
         }
     }

@@ -403,6 +403,25 @@ fn an_owner_learns_that_the_lost_call_was_corrected() {
 }
 
 #[test]
+fn a_proposal_with_the_corrected_values_does_not_explain_a_lost_call() {
+    for (order, question) in [([900, 800], "An approver had corrected it"), ([800, 900], "unknown")] {
+        let store = Store::default();
+        let [old, new] = ["old", "new"].map(|id| store.cluster(id));
+        let lost = start_with(&old, "correctable: [/amount]", "restore");
+        let run = restored(&lost, &new);
+        lost.assess(&[r#"{"amount":900}"#], "ok");
+        lost.correct("/amount", "800");
+        lost.decide("fin", "approved");
+        lost.pay_all("pay", None);
+
+        let [first, second] = order.map(|amount| format!(r#"{{"amount":{amount}}}"#));
+        run.assess(&[&first, &second], "ok");
+        run.decide("fin", "approved");
+        assert_has(&run.attempt("done"), question);
+    }
+}
+
+#[test]
 fn a_restored_cluster_finds_the_call_of_another_tool() {
     let store = Store::default();
     let [old, new] = ["old", "new"].map(|id| store.cluster(id));
