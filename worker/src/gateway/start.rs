@@ -37,7 +37,7 @@ pub struct WriteRequest<'a> {
 }
 
 /// The pending call that a request has found or started.
-pub struct RequestedCall {
+pub struct FoundOrStartedCall {
     pub call: PendingCall,
     pub repeat: Option<Repeat>,
     /// What the approver of a new call is told, if the agent has asked for the same one before.
@@ -45,13 +45,13 @@ pub struct RequestedCall {
 }
 
 impl WriteRequest<'_> {
-    pub async fn find_or_start(&self) -> Result<RequestedCall, CallError> {
+    pub async fn find_or_start(&self) -> Result<FoundOrStartedCall, CallError> {
         let mut place = self.gateway.admission.enter(&self.inputs.agent).await;
         let mut rounds_left = ROUNDS_MAX;
         loop {
             let new = match self.find().await? {
                 FoundCall::Repeat { repeat, call } => {
-                    return Ok(RequestedCall { call: *call, repeat: Some(repeat), warning: None });
+                    return Ok(FoundOrStartedCall { call: *call, repeat: Some(repeat), warning: None });
                 }
                 FoundCall::New(new) => new,
             };
@@ -71,7 +71,7 @@ impl WriteRequest<'_> {
             match Box::pin(self.start(new)).await {
                 Ok(id) => {
                     let call = self.gateway.pending_call(self.agent, &id).await?;
-                    return Ok(RequestedCall { call, repeat: None, warning });
+                    return Ok(FoundOrStartedCall { call, repeat: None, warning });
                 }
                 Err(error) if error.is("conflict") && rounds_left > 0 => (),
                 Err(error) => return Err(error),

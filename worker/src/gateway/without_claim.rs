@@ -16,7 +16,7 @@ use super::cluster::{Agent, refusal};
 use super::pool::Slot;
 use super::session_log::SessionLog;
 use super::sessions::Session;
-use super::start::{RequestedCall, WriteRequest};
+use super::start::{FoundOrStartedCall, WriteRequest};
 use super::{ANSWER_TIMEOUT, Gateway, answer, progress, tasks};
 use crate::exact;
 use crate::replies;
@@ -132,7 +132,7 @@ impl Gateway {
             checked: &checked,
             asked_at: start,
         };
-        let RequestedCall { call, repeat, warning } =
+        let FoundOrStartedCall { call, repeat, warning } =
             match timeout(ANSWER_TIMEOUT.saturating_sub(start.elapsed()), Box::pin(request.find_or_start())).await {
                 Ok(Ok(found)) => found,
                 Ok(Err(error @ (CallError::Refused(_) | CallError::Unauthorized(_)))) => {
