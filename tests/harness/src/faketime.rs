@@ -32,6 +32,20 @@ impl Faketime {
         vec!["env".to_owned(), preload, offset, "FAKETIME_DONT_FAKE_MONOTONIC=1".to_owned()]
     }
 
+    /// A wrapper command that starts a process whose clocks, the monotonic one too, are ahead by the span in this file, such as `+5m`.
+    pub fn wrapper_with_file(&self, file: &Path) -> Vec<String> {
+        vec![
+            "env".to_owned(),
+            format!("LD_PRELOAD={}", self.library),
+            format!("FAKETIME_TIMESTAMP_FILE={}", file.display()),
+            "FAKETIME_NO_CACHE=1".to_owned(),
+            "FAKETIME_DONT_FAKE_MONOTONIC=0".to_owned(),
+            // The library allocates under its lock when it opens the file. If mimalloc then read the clock to purge memory, the
+            // process would wait for that lock forever.
+            "MIMALLOC_PURGE_DELAY=-1".to_owned(),
+        ]
+    }
+
     /// Removes the shared memory that the library leaves behind when its process is killed.
     pub fn remove_shared_memory(&self, pid: u32) {
         for name in ["faketime_shm", "sem.faketime_sem"] {

@@ -30,10 +30,10 @@ async fn start_with_clock(site: &mut Site) -> Option<Agent> {
     site.init().await;
     site.apply("agent-calls");
     site.fixture.write("clock", "+0");
-    let file = format!("FAKETIME_TIMESTAMP_FILE={}", site.fixture.path("clock").display());
-    let from_file = ["env", "-u", "FAKETIME", "FAKETIME_DONT_FAKE_MONOTONIC=0", "FAKETIME_NO_CACHE=1", &file];
-    site.wrapper = faketime.wrapper(0).into_iter().chain(from_file.map(str::to_owned)).collect();
-    Some(site.start(HOLD).await)
+    site.wrapper = faketime.wrapper_with_file(&site.fixture.path("clock"));
+    let agent = site.start(HOLD).await;
+    faketime.remove_shared_memory(site.gateways[0].pid().unwrap());
+    Some(agent)
 }
 
 #[tokio::test]
