@@ -70,7 +70,9 @@ impl Limit {
 
     /// The same sum for one hour, so that most earlier calls leave it.
     pub fn shortened(self) -> Option<Self> {
-        self.is_sum().then(|| Self { period: Period::Hours(1), since: world().now(), ..self })
+        let period = Period::Hours(1);
+        let since = if self.period == period { self.since } else { world().now() };
+        self.is_sum().then_some(Self { period, since, ..self })
     }
 
     pub fn has_subject_of(&self, name: &str) -> bool {
