@@ -72,9 +72,10 @@ impl ConsentReader {
         // In an anonymous entry, all people have the same placeholder.
         let has_approved = approvers.contains(&requester) && !entry.anonymous;
         let has_answered_at = |step: &str| self.answered_by_requester.contains(&[entry.run.clone(), step.to_owned()]);
+        // A confirmation does not say which steps it has let write. The consents of a call name it if it counts for that call.
+        let has_confirmed = !entry.consents.is_present() && has_answered_at("");
         // Her answers in this cluster have not caused the call of another one.
-        let has_answered =
-            !entry.foreign_intent_at.is_present() && (has_answered_at(&entry.step) || has_answered_at(""));
+        let has_answered = !entry.foreign_intent_at.is_present() && (has_answered_at(&entry.step) || has_confirmed);
         let is_named = entry.consents.is_present() && entry.same_person == Some(true);
         if has_answered && !is_named && !approvers.contains(&requester) {
             approvers.push(requester.clone());
@@ -86,6 +87,36 @@ impl ConsentReader {
             secrets: entry.secrets.texts().map(str::to_owned).collect(),
             rule: self.last_rule.clone(),
             arguments: entry.arguments.json().filter(|_| self.can_have_threshold).cloned(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+
+    use quorate_views::Lenient as _;
+
+    use super::*;
+
+    fn entry(fields: &str) -> AuditEntry {
+        let text = format!(r#"{{"run":"r_1","requester":"mira",{fields}}}"#);
+        AuditEntry::read_lenient(agentprocess::json::parse(text.as_bytes(), 9).unwrap().as_object().unwrap())
+    }
+
+    #[test]
+    fn a_confirmation_counts_for_a_call_unless_its_consents_lack_it() {
+        let mut reader = ConsentReader::default();
+        reader.note_answer(&entry(
+            r#""what":"confirmed","answered":{"question":["restored_run"],"answer":"confirmed","byRequester":true}"#,
+        ));
+        for (fields, is_self_approved) in [
+            (r#""approvedBy":["fin"],"samePerson":false"#, true),
+            (r#""approvedBy":["fin"],"samePerson":false,"consents":[]"#, false),
+            (r#""approvedBy":["fin","mira"],"samePerson":true,"consents":[]"#, true),
+        ] {
+            let call = entry(&format!(r#""what":"call_begun","step":"pay",{fields}"#));
+            assert_eq!(reader.read(&call).is_self_approved, is_self_approved, "{fields}");
         }
     }
 }
