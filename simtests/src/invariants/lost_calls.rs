@@ -21,6 +21,9 @@ pub async fn check_page(bank: &mut Bank, case: usize, page: &Page) {
         return;
     }
     let mut shown = if page.asks("unknown_call") { page.orders() } else { Vec::new() };
+    if page.asks("passed_over_action") {
+        shown.extend(page.earlier_orders());
+    }
     for call in page.calls().await.iter().filter(|call| call.foreign_intent_at.is_some()) {
         check_intent_recorded(bank, case, call);
         shown.push(order_in(call));

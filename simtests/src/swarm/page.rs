@@ -95,11 +95,16 @@ impl Page {
     }
 
     pub fn actions(&self) -> Vec<Action> {
-        actions_in(&self.content)
+        actions_in(&self.content["actions"])
     }
 
     pub fn orders(&self) -> Vec<Order> {
         self.actions().into_iter().map(|action| action.order).collect()
+    }
+
+    /// The orders that it shows as earlier in the run, and no longer proposed.
+    pub fn earlier_orders(&self) -> Vec<Order> {
+        actions_in(&self.content["made"]).into_iter().map(|action| action.order).collect()
     }
 
     /// What the limits know about the actions of an approval.
@@ -144,7 +149,7 @@ pub async fn actions_of_run(reader: &'static str, run: RunId) -> Vec<Action> {
     let content = operate(reader, move |node, caller, _| async move {
         Ok(node.api.stored_actions(&caller, ActionsOf { run, item: None }).await?)
     });
-    actions_in(&to_json(content.await.expect("she may read the run")))
+    actions_in(&to_json(content.await.expect("she may read the run"))["actions"])
 }
 
 pub async fn recorded_calls(reader: &'static str, run: String) -> Vec<RecordedCall> {
@@ -176,13 +181,13 @@ pub fn names_limit(note: &str, name: &str) -> bool {
     note.contains(&format!("The limit {name} "))
 }
 
-fn actions_in(content: &Value) -> Vec<Action> {
+fn actions_in(actions: &Value) -> Vec<Action> {
     let read = |fields: &Value| Action {
         number: fields["action"].as_u64().and_then(|number| number.try_into().ok()).expect("the number of an action"),
         order: Order::read(&fields["arguments"]),
         fields: fields.clone(),
     };
-    list(&content["actions"]).iter().map(read).collect()
+    list(actions).iter().map(read).collect()
 }
 
 pub fn list(value: &Value) -> &[Value] {
