@@ -72,7 +72,7 @@ impl ConsentReader {
         // In an anonymous entry, all people have the same placeholder.
         let has_approved = approvers.contains(&requester) && !entry.anonymous;
         let has_answered_at = |step: &str| self.answered_by_requester.contains(&[entry.run.clone(), step.to_owned()]);
-        // A confirmation does not say which steps it has let write. The consents of a call name it if it counts for that call.
+        // The entry of a confirmation names no step. The consents of a call say whether the confirmation has allowed that call.
         let has_confirmed = !entry.consents.is_present() && has_answered_at("");
         // Her answers in this cluster have not caused the call of another one.
         let has_answered = !entry.foreign_intent_at.is_present() && (has_answered_at(&entry.step) || has_confirmed);
