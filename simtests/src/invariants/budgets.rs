@@ -3,6 +3,7 @@
 //! The bank keeps two bounds for each counter: what must count, and what may count. They differ by the calls that did not happen.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use agentprocess::time::Timestamp;
 use quorate_model::view::instruction::in_utc;
@@ -18,6 +19,9 @@ use crate::swarm::page::Page;
 use crate::swarm::policy::PROCESS;
 use crate::swarm::requests::operate;
 use crate::world::world;
+
+/// The interval of the job `limits`, and the time of one round.
+const RELEASE_TIME: Duration = Duration::from_millis(2_500);
 
 /// Before the bank books a call. Returns the people who have let it go past a limit, if no others have allowed that, too.
 pub fn check_call(bank: &Bank, call: &Entry) -> Vec<&'static str> {
@@ -173,6 +177,13 @@ fn least_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {
 /// Such a call keeps its room for a next try. Each attempt at that starts its period again, even if another limit stops it.
 fn awaits_retry(bank: &Bank, entry: &Entry) -> bool {
     entry.is_denied && !bank.cases[entry.case].run.has_ended
+}
+
+/// After the end of its run, a background job releases that room.
+pub async fn wait_for_release(bank: &Bank, case: usize) {
+    if bank.entries_of(case).any(|entry| awaits_retry(bank, entry)) {
+        tokio::time::sleep(RELEASE_TIME).await;
+    }
 }
 
 fn most_used(bank: &Bank, limit: &Limit, order: &Order) -> u64 {

@@ -217,7 +217,7 @@ impl Swarm {
         let mut wanted: Vec<_> = (0..dice().of(&[1, 2, 2, 3])).map(|_| self.new_invoice()).collect();
         let earlier: Vec<_> = self.bank.cases.iter().flat_map(|case| &case.wanted).collect();
         if let Some(order) = dice().any(&earlier).filter(|_| dice().percent(30)) {
-            wanted[0] = order.reworded();
+            wanted[0] = Order { method: Method::Transfer, ..order.reworded() };
         }
         // The previous feature level gives both instalments one idempotency key.
         let is_upgraded = requests::feature_level() == FeatureLevels::SERVED.newest;
@@ -248,6 +248,7 @@ impl Swarm {
         };
         let view = read_run(run).await.filter(|view| view["run"]["ended"].is_null());
         let Some(view) = view else {
+            budgets::wait_for_release(&self.bank, case).await;
             self.bank.cases[case].run.has_ended = true;
             return true;
         };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_proto::FeatureLevels;
 use serde_json::json;
 
 use super::agent::{DESTINATIONS, SCHEMA};
@@ -97,7 +98,8 @@ impl Swarm {
         }
         self.choose_methods(case, &mut wanted, is_again);
         self.bank.cases[case].wanted.clone_from(&wanted);
-        if is_again && wanted.len() > 1 && dice().percent(25) {
+        let may_come_first = |order: &Order| order.method == Method::Transfer || !self.bank.cases[case].has_old_start;
+        if is_again && wanted.get(1).is_some_and(may_come_first) && dice().percent(25) {
             wanted.remove(0);
         }
         // The step of the transfers needs an action.
@@ -106,10 +108,14 @@ impl Swarm {
         wanted
     }
 
-    /// At most one order is paid by card. The previous feature level compares only the calls of one step.
+    /// At most one order is paid by card. The previous feature level compares only the calls of one step, so a run that has begun
+    /// there chooses its methods once, and only after the upgrade.
     fn choose_methods(&self, case: usize, orders: &mut [Order], is_again: bool) {
-        let mut methods =
-            if self.bank.cases[case].has_old_start { vec![Method::Transfer] } else { self.bank.policy.methods() };
+        let is_upgraded = requests::feature_level() == FeatureLevels::SERVED.newest;
+        if self.bank.cases[case].has_old_start && (is_again || !is_upgraded) {
+            return;
+        }
+        let mut methods = self.bank.policy.methods();
         for order in orders.iter_mut().skip(1) {
             if !is_again || !methods.contains(&order.method) || dice().percent(35) {
                 order.method = dice().of(&methods);
