@@ -4,22 +4,21 @@
 //! count and have shown it, unless its threshold lets it pass.
 
 mod amendments;
+mod queue;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::json::{self, Value, canonical};
-use quorate_proto::actions::{ActionRule, Reference};
-use quorate_proto::checks::Check;
-use quorate_proto::condition::{Relation, at};
-use quorate_proto::reading::ReadingRules;
-use quorate_proto::tiers::Tier;
+use quorate_proto::actions::Reference;
+use quorate_proto::condition::at;
 use quorate_proto::tools::{CallAnswer, CallOutcome};
 use quorate_proto::views::{CallEvent, EventKind, RecordedRule};
-use quorate_statemachine::shard::actions::secrets::{MASK, overlaps};
+use quorate_statemachine::shard::actions::secrets::MASK;
 use quorate_views::record::StepDecision;
 use quorate_views::tool_rule::ToolRuleView;
 use quorate_views::{OrderedMap, Raw};
 
+use self::queue::Queue;
 use super::corrections::{is_same, masked_like};
 use super::coverage::{Coverage, Gap, Rule};
 use super::rules::RunData;
@@ -43,6 +42,11 @@ pub(super) struct Actions {
     rejected: BTreeSet<String>,
     /// The action of each call, by its step and number.
     calls: BTreeMap<(String, u64), u64>,
+    /// The queue of each step that has made a call since the last [`Self::forget_queues`].
+    queues: BTreeMap<String, Queue>,
+    /// How many actions were read to build queues and to judge their arguments.
+    #[cfg(test)]
+    pub(super) actions_read: std::cell::Cell<usize>,
 }
 
 #[derive(Clone)]
@@ -67,23 +71,14 @@ impl RecordedAction {
     }
 }
 
-/// The arguments that a rule judges: those of one tool in one step.
-struct JudgedArguments<'a> {
-    rule: ActionRule,
-    /// How the shard has read them.
-    reading_rules: ReadingRules,
-    queued: Vec<&'a Value>,
-    /// The values that are summed, including those of calls that may have happened before a rework.
-    summed: Vec<&'a Value>,
-    secrets: Option<&'a BTreeSet<String>>,
-}
-
 impl Actions {
     /// Applies one event of the run to its actions. `call` has the event's fields that a call can have.
     #[expect(clippy::wildcard_enum_match_arm, reason = "other events say nothing about actions")]
     pub(super) fn add(&mut self, step: &str, kind: &EventKind, call: &CallEvent) -> Result<(), String> {
         for pointer in &call.secrets {
-            self.secrets.entry(call.tool.clone()).or_default().insert(pointer.clone());
+            if self.secrets.entry(call.tool.clone()).or_default().insert(pointer.clone()) {
+                self.forget_queues();
+            }
         }
         match kind {
             EventKind::ActionsAmended(amendment) => return self.amend(step, amendment),
@@ -101,6 +96,7 @@ impl Actions {
                     return Err(format!("the record lacks the proposal of action {unknown}"));
                 }
                 self.fixed.push((step.to_owned(), actions.clone()));
+                self.forget_queues();
             }
             EventKind::Reached { .. } => drop(self.shown.remove(step)),
             EventKind::CallsShown { actions, tools, .. } => {
@@ -149,7 +145,7 @@ impl Actions {
     pub(super) fn add_executed_by_hand(&mut self, call: &CallEvent) -> Result<(), String> {
         let own = call.action.unwrap_or(0);
         let action =
-            self.all.get_mut(&own).ok_or("the record lacks the proposal of an action that was executed by hand")?;
+            self.action_mut(own).ok_or("the record lacks the proposal of an action that was executed by hand")?;
         if action.is_finished() {
             return Err(format!("action {own} is executed by hand, although it was executed or skipped before"));
         }
@@ -174,14 +170,20 @@ impl Actions {
                 return Err(format!("as action {own}, which the approval {approval} has not shown and approved"));
             }
         }
-        self.calls.insert((step.to_owned(), call.number()), own);
-        self.all.entry(own).and_modify(|action| _ = action.possible_calls.insert(call.number()));
+        self.add_call(step, call.number(), own);
         Ok(())
     }
 
+    fn add_call(&mut self, step: &str, call: u64, action: u64) {
+        self.calls.insert((step.to_owned(), call), action);
+        if let Some(action) = self.action_mut(action) {
+            action.possible_calls.insert(call);
+        }
+    }
+
     fn add_outcome(&mut self, step: &str, call: &CallEvent) {
-        let action = self.calls.get(&(step.to_owned(), call.number()));
-        let Some(action) = action.and_then(|action| self.all.get_mut(action)) else { return };
+        let action = self.calls.get(&(step.to_owned(), call.number())).copied();
+        let Some(action) = action.and_then(|action| self.action_mut(action)) else { return };
         match (call.outcome.get(), call.answer.get()) {
             (Some(CallOutcome::Done), _) => action.results.push(call.result.clone().unwrap_or_default()),
             (_, Some(CallAnswer::Happened)) => action.results.push(call.note.clone().unwrap_or_default()),
@@ -195,14 +197,6 @@ impl Actions {
         }
     }
 
-    /// The fixed actions of a executing step, in their order.
-    fn queue(&self, step: &str, run: &RunData) -> Vec<u64> {
-        let lists = self.fixed.iter().filter(|(proposer, _)| run.is_done(proposer));
-        let mut seen = BTreeSet::new();
-        let own = lists.flat_map(|(_, list)| list).filter(|action| self.all[*action].executed_in == step);
-        own.copied().filter(|action| seen.insert(*action)).collect()
-    }
-
     /// Checks and adds a call. `is_repeat`: an earlier call of its action may have had an effect. An error continues "STEP calls TOOL".
     pub(super) fn begin(
         &mut self,
@@ -212,16 +206,36 @@ impl Actions {
         run: &RunData,
         coverage: &mut Coverage,
     ) -> Result<(), String> {
+        let mut queue = self.queues.remove(step).unwrap_or_else(|| self.queue(step, run));
+        let checked = self.check_call(&mut queue, call, is_repeat, run, coverage);
+        self.queues.insert(step.to_owned(), queue);
+        checked?;
+        if let Some(own) = call.action {
+            if call.rule().bound.limits.is_present() {
+                coverage.add_gap(Gap::Limits, format!("{step} calls {}", call.tool));
+            }
+            self.add_call(step, call.number(), own);
+        }
+        Ok(())
+    }
+
+    fn check_call(
+        &self,
+        queue: &mut Queue,
+        call: &CallEvent,
+        is_repeat: bool,
+        run: &RunData,
+        coverage: &mut Coverage,
+    ) -> Result<(), String> {
         let rule = call.rule();
-        let queue = self.queue(step, run);
         let Some(own) = call.action else {
-            let is_free = queue.is_empty() && !rule.bound.proposed_in.is_present();
+            let is_free = queue.members.is_empty() && !rule.bound.proposed_in.is_present();
             return if is_free { Ok(()) } else { Err("without a proposal".to_owned()) };
         };
         let broken = |how: &str| Err(format!("as action {own}, {how}"));
-        let Some(position) = queue.iter().position(|action| *action == own) else {
+        if !queue.members.contains(&own) {
             return broken("which is no fixed proposal for that step");
-        };
+        }
         let action = &self.all[&own];
         let is_equal = self.is_equal(&masked_like(&call.secrets, &action.arguments), &call.arguments().into());
         if action.tool != call.tool || !is_equal || !call.hashed.is_empty() {
@@ -230,17 +244,11 @@ impl Actions {
         if action.is_finished() || is_repeat {
             return broken("which was executed or skipped before");
         }
-        if let Some(earlier) = queue[..position].iter().find(|earlier| !self.all[*earlier].is_finished()) {
+        if let Some(earlier) = self.first_unfinished(queue).filter(|first| *first != own) {
             return broken(&format!("before action {earlier} is done"));
         }
         coverage.count(Rule::Proposal);
-        self.check_rule(own, &queue, &rule, run, coverage).or_else(|how| broken(&how))?;
-        if rule.bound.limits.is_present() {
-            coverage.add_gap(Gap::Limits, format!("{step} calls {}", action.tool));
-        }
-        self.calls.insert((step.to_owned(), call.number()), own);
-        self.all.entry(own).and_modify(|action| _ = action.possible_calls.insert(call.number()));
-        Ok(())
+        self.check_rule(own, queue, &rule, run, coverage).or_else(|how| broken(&how))
     }
 
     fn is_equal(&self, proposed: &Value, given: &Value) -> bool {
@@ -255,97 +263,47 @@ impl Actions {
     fn check_rule(
         &self,
         own: u64,
-        queue: &[u64],
+        queue: &mut Queue,
         rule: &RecordedRule,
         run: &RunData,
         coverage: &mut Coverage,
     ) -> Result<(), String> {
-        let judged =
-            self.judged(&self.all[&own], queue, rule).ok_or("whose rule this release cannot read; use a newer one")?;
+        let judged = self.judgement(queue, &self.all[&own], rule, run);
+        let judged = judged.ok_or("whose rule this release cannot read; use a newer one")?;
         if rule.bound.calls.is_present() {
-            if judged.summed.len() as u64 > rule.bound.calls.get().unwrap_or(0) {
-                return Err(format!("although the run has {} such actions", judged.summed.len()));
+            if judged.count as u64 > rule.bound.calls.get().unwrap_or(0) {
+                return Err(format!("although the run has {} such actions", judged.count));
             }
             coverage.count(Rule::CallCount);
         }
-        for check in judged.rule.require.0.iter().filter(|check| !judged.is_masked(check)) {
-            let is_summed = matches!(check.relation, Relation::AtMost | Relation::Below);
-            if !judged.all_give(true, check, is_summed, run) {
-                return Err(format!("although {} breaks its rule", check.pointer));
+        for (pointer, holds) in &judged.required {
+            if !holds {
+                return Err(format!("although {pointer} breaks its rule"));
             }
             coverage.count(Rule::Require);
         }
         let mut claimed = rule.also_approved_in.get().unwrap_or_default();
         claimed.push(rule.approved_in.get().unwrap_or_default());
         let mut approvers = BTreeSet::new();
-        for tier in judged.rule.tiers() {
+        for (tier, is_reached) in judged.rule.tiers().zip(&judged.reached_tiers) {
             let approval = tier.approval.as_str();
             let has_shown = self.shown.get(approval).is_some_and(|shown| shown.contains(&own));
-            let is_needed = || self.rejected.contains(approval) || judged.needs(tier, run);
+            let is_needed = self.rejected.contains(approval) || *is_reached;
             if let Some(approver) = run.approver(approval).filter(|_| has_shown) {
-                let needs_another = !judged.rule.same_approver && !judged.rule.further_tiers.is_empty() && is_needed();
+                let needs_another = !judged.rule.same_approver && !judged.rule.further_tiers.is_empty() && is_needed;
                 if needs_another && !approvers.insert(approver) {
                     return Err(format!(
                         "although {approver} has given both {approval} and another approval that it needs"
                     ));
                 }
                 coverage.count(Rule::Shown);
-            } else if is_needed() || claimed.contains(&tier.approval) {
+            } else if is_needed || claimed.contains(&tier.approval) {
                 return Err(format!("which the approval {approval} has not shown and approved"));
             } else {
                 coverage.count(Rule::Threshold);
             }
         }
         Ok(())
-    }
-
-    fn judged(&self, own: &RecordedAction, queue: &[u64], rule: &RecordedRule) -> Option<JudgedArguments<'_>> {
-        let queue: BTreeSet<_> = queue.iter().collect();
-        let reading_rules = if rule.level.is_present() { ReadingRules::Declared } else { ReadingRules::Literal };
-        let mut judged = JudgedArguments {
-            rule: ActionRule::from_record(&rule.bound)?,
-            reading_rules,
-            queued: Vec::new(),
-            summed: Vec::new(),
-            secrets: self.secrets.get(&own.tool),
-        };
-        for (number, action) in
-            self.all.iter().filter(|(_, it)| it.tool == own.tool && it.executed_in == own.executed_in)
-        {
-            if queue.contains(number) {
-                judged.queued.push(&action.arguments);
-            }
-            if queue.contains(number) || action.may_have_happened() {
-                judged.summed.push(&action.arguments);
-            }
-        }
-        Some(judged)
-    }
-}
-
-impl JudgedArguments<'_> {
-    fn is_masked(&self, check: &Check) -> bool {
-        self.secrets.into_iter().flatten().any(|pointer| overlaps(&check.pointer, pointer))
-    }
-
-    fn needs(&self, tier: &Tier, run: &RunData) -> bool {
-        let passes = |check: &Check| {
-            self.is_masked(check)
-                || self.all_give(false, check, matches!(check.relation, Relation::Above | Relation::AtLeast), run)
-        };
-        let has_doubt = self.rule.amount.as_ref().is_some_and(|amount| amount.totals(&self.queued).is_err());
-        has_doubt || !tier.has_threshold() || !tier.needed_if.0.iter().all(passes)
-    }
-
-    fn all_give(&self, expected: bool, check: &Check, is_summed: bool, run: &RunData) -> bool {
-        let operand = check.path().map_or(Some(&check.operand), |path| run.value(path));
-        let reading = self.rule.reading(&check.pointer, self.reading_rules);
-        let findings = if is_summed {
-            reading.judge_sums(check, operand, &self.summed)
-        } else {
-            reading.judge_each(check, operand, &self.queued)
-        };
-        findings.iter().all(|finding| finding.holds == Some(expected))
     }
 }
 

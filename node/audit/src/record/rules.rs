@@ -60,19 +60,19 @@ impl RuleChecker {
             EventKind::ActionsAmended(_) => self.coverage.count(Rule::Amendment),
             EventKind::Started(started) => {
                 by.clone_into(&mut self.requester);
-                self.run.inputs = started.inputs;
+                self.run_mut().inputs = started.inputs;
             }
             EventKind::Reached { .. } | EventKind::Blocked { .. } | EventKind::WorkItemOpened { .. } => {
-                self.run.records.remove(step);
+                self.run_mut().records.remove(step);
             }
-            EventKind::Rewound { steps } => self.run.records.retain(|step, _| !steps.contains(step)),
+            EventKind::Rewound { steps } => self.run_mut().records.retain(|step, _| !steps.contains(step)),
             EventKind::Completed(completed) => {
                 let has_four_eyes = self.four_eyes_step.take_if(|held| held == step).is_some();
                 if completed.record.has_decision(StepDecision::Approved) && !has_four_eyes {
                     self.coverage.add_gap(Gap::NoFourEyes, step.to_owned());
                 }
                 self.workers.insert((step.to_owned(), completed.record.by.clone()));
-                self.run.records.insert(step.to_owned(), completed.record);
+                self.run_mut().records.insert(step.to_owned(), completed.record);
             }
             EventKind::RuleHeld { rule } => return self.check_held_rule(step, by, &rule.get().unwrap_or_default()),
             EventKind::Escalated(escalated) => {
@@ -99,6 +99,11 @@ impl RuleChecker {
             _ => {}
         }
         Ok(())
+    }
+
+    fn run_mut(&mut self) -> &mut RunData {
+        self.actions.forget_queues();
+        &mut self.run
     }
 
     fn check_held_rule(&mut self, step: &str, by: &str, rule: &HeldRule) -> Result<(), String> {
@@ -294,13 +299,17 @@ mod tests {
     }
 
     fn coverage(events: &[&str]) -> Result<Coverage, String> {
+        checker(events).map(|checker| checker.coverage)
+    }
+
+    fn checker(events: &[&str]) -> Result<RuleChecker, String> {
         let mut checker = RuleChecker { run_id: "r_1".to_owned(), ..RuleChecker::default() };
         let start = r#"mira {"what":"started","inputs":{"amount":500,"for":"kim@example.com"}}"#;
         [start].iter().chain(events).try_for_each(|line| {
             let (by, event) = line.split_once(' ').unwrap();
             checker.add(by, agentprocess::json::parse(event.as_bytes(), 9).unwrap().as_object().unwrap())
         })?;
-        Ok(checker.coverage)
+        Ok(checker)
     }
 
     const APPROVED: &str = r#"fin {"what":"completed","step":"ok","record":{"decision":"approved","by":"fin"}}"#;
@@ -413,6 +422,64 @@ mod tests {
             let found = check(&events.iter().map(String::as_str).collect::<Vec<_>>()).err();
             assert_eq!(found.is_some(), fault.is_some(), "{events:?}: {found:?}");
             assert!(found.unwrap_or_default().contains(fault.unwrap_or_default()), "{events:?}");
+        }
+    }
+
+    /// The step `plan` proposes payments of 1 with these numbers, and completes.
+    fn proposals(numbers: &[u64]) -> Vec<String> {
+        let propose = |number| {
+            format!(
+                r#"x {{"what":"action_proposed","step":"plan","action":{number},"madeIn":"pay","tool":"a/b","arguments":{{"n":1}}}}"#
+            )
+        };
+        let completed = r#"x {"what":"completed","step":"plan","record":{"by":"x"}}"#.to_owned();
+        let fixed = format!(r#"x {{"what":"actions_fixed","step":"plan","actions":{numbers:?}}}"#);
+        numbers.iter().map(propose).chain([completed, fixed]).collect()
+    }
+
+    /// The start of a payment that needs no approval up to this sum.
+    fn payment(number: u64, threshold: u64) -> String {
+        let rule = format!(r#"{{"approval":"ok","approval_if":{{"/n":{{"above":{threshold}}}}}}}"#);
+        format!(
+            r#"x {{"what":"call_begun","step":"pay","call":{number},"action":{number},"tool":"a/b","arguments":{{"n":1}},"rule":{rule}}}"#
+        )
+    }
+
+    fn ended(number: u64, outcome: &str) -> String {
+        format!(r#"x {{"what":"call_ended","step":"pay","call":{number},"outcome":"{outcome}"}}"#)
+    }
+
+    #[test]
+    fn each_action_is_read_a_fixed_number_of_times() {
+        for count in [10, 100] {
+            let numbers: Vec<_> = (1..=count).collect();
+            let mut events = proposals(&numbers);
+            events.extend(numbers.iter().flat_map(|number| [payment(*number, count), ended(*number, "done")]));
+            let checker = checker(&events.iter().map(String::as_str).collect::<Vec<_>>()).unwrap();
+            assert_eq!(checker.coverage.checked(Rule::Threshold), count);
+            assert_eq!(checker.actions.actions_read.get(), 4 * numbers.len() - 1);
+        }
+    }
+
+    #[test]
+    fn a_later_call_is_judged_by_what_has_changed_since_the_previous_one() {
+        let paid = [proposals(&[1, 2]), vec![payment(1, 2), ended(1, "done")]].concat();
+        let rewound = r#"x {"what":"rewound","steps":["plan"]}"#.to_owned();
+        // The first payment is outside the queue after the rework, and counts only if it may have happened.
+        let reworked =
+            [proposals(&[1]), vec![payment(1, 2), ended(1, "not_made")], proposals(&[2, 3]), vec![payment(2, 2)]];
+        let reworked = [reworked.concat(), vec![ended(2, "done")]].concat();
+        for (before, then, fault) in [
+            (&paid, vec![payment(2, 2)], ""),
+            (&paid, vec![payment(2, 1)], "has not shown and approved"),
+            (&paid, vec![rewound, payment(2, 2)], "no fixed proposal for that step"),
+            (&reworked, vec![payment(3, 2)], ""),
+            (&reworked, vec![ended(1, "done"), payment(3, 2)], "has not shown and approved"),
+            (&proposals(&[1, 2]), vec![payment(1, 2), payment(2, 2)], "before action 1 is done"),
+        ] {
+            let found = check(&before.iter().chain(&then).map(String::as_str).collect::<Vec<_>>()).err();
+            assert_eq!(found.is_none(), fault.is_empty(), "{then:?}: {found:?}");
+            assert!(found.unwrap_or_default().ends_with(fault), "{then:?}");
         }
     }
 

@@ -35,6 +35,7 @@ impl Actions {
         }
         let is_amended = |action: &u64| left_out.contains(action) || replacements.contains_key(action);
         self.shown.retain(|_, shown| !shown.iter().any(is_amended));
+        self.forget_queues();
         Ok(())
     }
 
