@@ -6,11 +6,14 @@ use std::ops::Range;
 use agentprocess::FieldType;
 use agentprocess::time::Timestamp;
 use quorate_proto::shard::WriteAction;
-use quorate_proto::{Caller, Inbox, InboxQuery};
+use quorate_proto::{Caller, Inbox, InboxQuery, Query, QueryAnswer, RunSearch};
 use quorate_statemachine::shard::inbox::inbox;
-use quorate_statemachine::store::{Fatal, Read, Row};
+use quorate_statemachine::shard::keys::Key;
+use quorate_statemachine::shard::query::answer;
+use quorate_statemachine::shard::search::search_page;
+use quorate_statemachine::store::{Fatal, Read, Row, Store as _};
 
-use crate::support::process::{agent, approve, finish, minutes, one, process, role, task, with_due};
+use crate::support::process::{agent, approve, finish, minutes, object, one, process, role, task, with_due};
 use crate::support::{World, person, rejected};
 
 const ALL: usize = 200;
@@ -158,4 +161,29 @@ fn the_cost_does_not_grow_with_the_number_of_runs() {
     }
     assert_eq!(rows_read(&w, &query(&rita, "", ALL)), many);
     assert_eq!(read(&w, &query(&rita, "", ALL)).open, 1000);
+}
+
+#[test]
+fn lists_do_not_parse_the_lists_in_large_inputs() {
+    let inputs = [("rows", FieldType::List), ("title", FieldType::String), ("amount", FieldType::Number)];
+    let mut w = World::new(&[process("p", &inputs, vec![task("t", role("reviewer"), one(1)), finish("z", "ok")])]);
+    let inputs = format!(r#"{{"title":"A, B","rows":[{}true],"amount":7}}"#, "1,".repeat(5000));
+    let run = w.start(&crate::support::agent("a1"), "p", &inputs).unwrap();
+    // With this damage, each attempt to parse the list fails.
+    let key = Key::Journal { run, revision: 1 }.encode();
+    let mut row = w.store.get(&key).unwrap().unwrap();
+    let last_item = row.windows(5).position(|bytes| bytes == b"true]").unwrap();
+    row[last_item] = b'?';
+    w.store.put(key, row);
+    let definitions = &w.machine.definitions;
+    assert!(inbox(&w.store, definitions, &query(&person("rita", &["g_rev"]), "word", ALL)).is_err());
+
+    assert_eq!(names(&read(&w, &query(&person("rita", &["g_rev"]), "", ALL))), ["A, B"]);
+    let found = search_page(&w.store, definitions, "o", &RunSearch::default(), (None, ALL), w.at).unwrap();
+    let (_, found) = &found.rows[0];
+    assert_eq!(found.item.get("subject"), Some(&object(r#"{"field":"title","value":"A, B"}"#).into()));
+    assert_eq!(found.input_bytes, 0, "the page has room for further runs");
+    let cases = answer(&w.store, definitions, w.at, &Query::Cases { org: "o".to_owned(), runs: vec![run] });
+    let Ok(QueryAnswer::Cases(cases)) = cases else { panic!("{cases:?}") };
+    assert_eq!(cases[0].1.numbers, object(r#"{"amount":7}"#));
 }

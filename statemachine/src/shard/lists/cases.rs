@@ -4,6 +4,7 @@ use agentprocess::json::Object;
 use agentprocess::{DataPath, FieldType, Fields, Process};
 use quorate_proto::{Case, RunId};
 
+use super::scalar_inputs::scalar_inputs;
 use crate::shard::people::subject::subject;
 use crate::shard::run::data;
 use crate::shard::run::head::Head;
@@ -31,10 +32,10 @@ pub(crate) fn cases(
         let mut case = Case { started_by: head.started_by.clone(), ..Case::default() };
         if bytes < BYTES_MAX {
             let definition = definitions.of(store, &head)?;
-            let journal = Journal::new(store, *run);
+            let inputs = scalar_inputs(store, &definition.process, *run)?;
             bytes += data::bytes(&head, &definition.process);
-            case.subject = subject(&definition.process, &data::inputs(&journal)?);
-            case.numbers = numbers(&head, &definition.process, &journal)?;
+            case.subject = subject(&definition.process, &inputs);
+            case.numbers = numbers(&head, &definition.process, &inputs, &Journal::new(store, *run))?;
         }
         cases.push((*run, case));
     }
@@ -58,15 +59,18 @@ pub(crate) fn failed_checks(
 }
 
 /// An output replaces an earlier field of the same name.
-fn numbers(head: &Head, process: &Process, journal: &Journal) -> Result<Object, Fatal> {
-    let inputs = number_fields(&process.inputs).map(DataPath::Input);
+fn numbers(head: &Head, process: &Process, inputs: &Object, journal: &Journal) -> Result<Object, Fatal> {
     let outputs = process.steps.iter().enumerate().flat_map(|(step, definition)| {
         let fields = definition.work().into_iter().flat_map(|work| number_fields(&work.output));
         fields.map(move |field| DataPath::Output { step, field })
     });
     let mut numbers = Object::new();
-    for path in inputs.chain(outputs) {
-        if let Some(value) = data::at_path(head, journal, &path)?.filter(|value| value.as_number().is_some()) {
+    for path in number_fields(&process.inputs).map(DataPath::Input).chain(outputs) {
+        let value = match &path {
+            DataPath::Input(field) => inputs.get(field).cloned(),
+            DataPath::Output { .. } => data::at_path(head, journal, &path)?,
+        };
+        if let Some(value) = value.filter(|value| value.as_number().is_some()) {
             let (DataPath::Input(field) | DataPath::Output { field, .. }) = path;
             numbers.set(field, value);
         }

@@ -11,6 +11,7 @@ use quorate_proto::{Caller, Page, RunCount, RunId, RunListItem, RunSearch, RunsK
 use quorate_views::run::ListedRun;
 
 use super::run_lists::{Condition, RunList, RunLists, place_of};
+use super::scalar_inputs::scalar_inputs;
 use super::search_index::{input_words, words};
 use super::search_terms::{SearchTerms, folded_inputs, input_terms};
 use super::{call_terms, list};
@@ -218,7 +219,7 @@ pub(crate) fn item(
     let definition = definitions.of(store, head)?;
     let inputs = match item.get(ListedRun::INPUTS) {
         Some(Value::Object(inputs)) => inputs.clone(),
-        Some(_) | None => list::run_inputs(store, head.run)?,
+        Some(_) | None => scalar_inputs(store, &definition.process, head.run)?,
     };
     item.set(
         "subject",
@@ -251,5 +252,7 @@ pub(crate) fn item(
         item.set("reason", reason);
         Secrets::of_run(store, head.run)?.hide(&mut item);
     }
+    // Nobody adds large inputs to this row, so they take no room in its page.
+    let input_bytes = if item.get(ListedRun::INPUTS).is_some() { input_bytes } else { 0 };
     Ok(RunListItem { item, input_bytes })
 }

@@ -12,6 +12,7 @@ use quorate_proto::{CallerKind, Inbox, InboxEscalation, InboxItem, InboxQuery, W
 
 use super::decidable;
 use super::subject::{shorten, subject};
+use crate::shard::lists::scalar_inputs::scalar_inputs;
 use crate::shard::lists::search_terms::{fold, folded_inputs};
 use crate::shard::lists::{call_terms, list};
 use crate::shard::questions::note;
@@ -89,7 +90,8 @@ fn item(
     let (step, state) = process.steps.get(position).zip(head.steps.get(position)).ok_or_else(no_item)?;
     let open = state.item.as_ref().ok_or_else(no_item)?;
     let journal = Journal::new(store, place.run);
-    let inputs = list::run_inputs(store, place.run)?;
+    let inputs =
+        if words.is_empty() { scalar_inputs(store, process, place.run)? } else { list::run_inputs(store, place.run)? };
     if !words.is_empty() {
         let text = searched_text(&head, process, step, &inputs);
         if !call_terms::has_all(store, head.run, words.iter().copied().filter(|word| !text.contains(word)))? {

@@ -32,8 +32,9 @@ fn text(field: &Field, inputs: &Object) -> Option<String> {
     let value = inputs.get(&field.name).filter(|_| matches!(field.schema.kind, FieldType::String | FieldType::Person));
     // The id of an input file tells people nothing.
     let text = value.and_then(Value::as_str).filter(|text| text.parse::<FileId>().is_err())?;
-    let words: Vec<_> = text.split_whitespace().collect();
-    (!words.is_empty()).then(|| words.join(" "))
+    let letters = text.split_whitespace().flat_map(|word| [' '].into_iter().chain(word.chars())).skip(1);
+    // One more letter than a name has, so that the name gets its ellipsis.
+    Some(letters.take(LENGTH_MAX + 1).collect::<String>()).filter(|start| !start.is_empty())
 }
 
 fn is_assignee(process: &Process, field: &Field) -> bool {
@@ -52,7 +53,7 @@ fn detail(field: &Field, inputs: &Object) -> Option<String> {
 
 /// Cuts a text to at most `length_max` characters, including the ellipsis.
 pub fn shorten(text: &str, length_max: usize) -> String {
-    if text.chars().count() <= length_max {
+    if text.chars().nth(length_max).is_none() {
         return text.to_owned();
     }
     text.chars().take(length_max.saturating_sub(1)).chain(['…']).collect()
