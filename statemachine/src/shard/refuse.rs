@@ -20,6 +20,8 @@ pub enum CommandError {
         issues: Vec<String>,
         /// Whether a gate does not allow the route.
         is_by_gate: bool,
+        /// See [`held_events_cause`].
+        cause: Option<String>,
     },
     /// The refusal leaves events in the run.
     Recorded {
@@ -82,6 +84,26 @@ pub fn request_id_reused() -> Refusal {
 pub fn not_accepted(issues: Vec<String>) -> Refusal {
     let message = "The work was not accepted and nothing changed. Fix all issues and submit it again.";
     Refusal::new(Code::NotAccepted, message).with_issues(issues)
+}
+
+/// Explains why a write is over the cap on run data, if it would fit without the events that the run holds. The caller cannot see
+/// them in `data`, and the text of the issue is fixed (ISSUE-PATH). `bytes` is the size after the write.
+pub fn held_events_cause(bytes: u64, held_bytes: u64, bytes_max: u64) -> Option<String> {
+    (bytes > bytes_max && bytes.saturating_sub(held_bytes) <= bytes_max).then(|| {
+        format!(
+            "The run holds {held_bytes} bytes of events that no step has taken. They count as run data, although data does not \
+             show them. Stop their sender. If no step will take them, cancel the run and start a new one, or ask an operator of \
+             the server to raise run_data_bytes_max in the settings."
+        )
+    })
+}
+
+/// Puts a cause before the message of a refusal.
+pub fn with_cause(mut refusal: Refusal, cause: Option<String>) -> Refusal {
+    if let Some(cause) = cause {
+        refusal.message = format!("{cause} {}", refusal.message);
+    }
+    refusal
 }
 
 /// The evaluator did not answer (CHK-ERROR).

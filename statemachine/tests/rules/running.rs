@@ -182,6 +182,25 @@ fn early_events_are_held_and_taken_oldest_first() {
 }
 
 #[test]
+fn a_refusal_names_the_held_events_if_they_have_filled_the_run() {
+    let mut w = World::new(&[approval()]);
+    let a1 = agent("a1");
+    let run = w.start(&a1, "approval", "{}").unwrap();
+    let data = |bytes: usize| format!(r#"{{"text":"{}"}}"#, "x".repeat(bytes - r#"{"text":""}"#.len()));
+    w.event(&a1, run, "unawaited", &data(99_960)).unwrap();
+    let claim = w.claim(&a1, run, "d").unwrap();
+    for (outcome, names_events) in [
+        (w.event(&a1, run, "unawaited", &data(100)), true),
+        (w.submit(&a1, &claim, good()), true),
+        (w.event(&a1, run, "unawaited", &data(100_000)), false),
+    ] {
+        let refusal = outcome.unwrap_err();
+        assert_eq!(refusal.issues, ["run data: over 100000 bytes"]);
+        assert_eq!(refusal.message.starts_with("The run holds 99960 bytes of events"), names_events, "{refusal:?}");
+    }
+}
+
+#[test]
 fn only_their_size_limits_the_events_that_a_run_holds() {
     // EVENT-HELD
     let wait = |id, event, next| process::wait_for(id, event, None, Target::Step(next), Target::Step(next));

@@ -24,6 +24,7 @@ pub(super) fn execute(call: &WriteCall, run: RunId, name: &str, data: Option<&Ob
         return Err(refuse::invalid(vec![issue.to_owned()]).into());
     }
     let data = data.cloned().unwrap_or_default();
+    let held_bytes = change.head.held_bytes;
     let waiting = advance::waiting_for(&change, name);
     if let Some((step, _)) = waiting {
         advance::complete(&mut change, step, &caller.id, Record::Delivered(Delivery::Now(data)))?;
@@ -31,8 +32,11 @@ pub(super) fn execute(call: &WriteCall, run: RunId, name: &str, data: Option<&Ob
         let bytes = data::value_bytes(&data.clone().into());
         change.emit(Event::EventHeld { name: name.to_owned(), by: caller.id.clone(), data, bytes })?;
     }
-    if data::bytes(&change.head, change.process()) > call.context().run_data_bytes_max {
-        return Err(refuse::invalid(vec![accept::too_much_data(call.context().run_data_bytes_max)]).into());
+    let bytes = data::bytes(&change.head, change.process());
+    let bytes_max = call.context().run_data_bytes_max;
+    if bytes > bytes_max {
+        let refusal = refuse::invalid(vec![accept::too_much_data(bytes_max)]);
+        return Err(refuse::with_cause(refusal, refuse::held_events_cause(bytes, held_bytes, bytes_max)).into());
     }
     if let Some((step, target)) = waiting {
         advance::follow(&mut change, step, target)?;

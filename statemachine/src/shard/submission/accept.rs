@@ -9,7 +9,7 @@ use quorate_proto::released_texts::EVIDENCE_ISSUE;
 use quorate_proto::shard::{Evidence, FileCheck, Submission};
 
 use crate::shard::actions;
-use crate::shard::refuse::CommandError;
+use crate::shard::refuse::{CommandError, held_events_cause};
 use crate::shard::run::advance::{completed, follow};
 use crate::shard::run::change::Change;
 use crate::shard::run::event::{Event, EvidenceRecord, Record, WorkRecord};
@@ -72,12 +72,14 @@ pub fn accept(
         }
     }
     let completed = completed(change, step, by, Record::Work(work_record(work, submission, *check)))?;
-    if change.bytes_after(&completed)? > bytes_max {
+    let bytes = change.bytes_after(&completed)?;
+    if bytes > bytes_max {
         issues.add(too_much_data(bytes_max));
     }
     if !issues.is_empty() {
         let (run, step) = (change.head.run, position(step)?);
-        return Err(CommandError::NotAccepted { run, step, issues: issues.into_vec(), is_by_gate });
+        let cause = held_events_cause(bytes, change.head.held_bytes, bytes_max);
+        return Err(CommandError::NotAccepted { run, step, issues: issues.into_vec(), is_by_gate, cause });
     }
     let target = target.ok_or_else(|| Fatal("accepted work without a next step".to_owned()))?;
     Ok((completed, target))
