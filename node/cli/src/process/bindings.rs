@@ -88,8 +88,11 @@ impl Apply {
         if self.retire_missing && !missing.is_empty() && !self.dry_run && is_interactive() {
             confirm(&format!("Retire {}?", missing.join(", ")), self.yes)?;
         }
-        for (request, planned) in plans {
-            let applied = if self.dry_run { planned } else { apply_plan(client, request, planned).await? };
+        let count = plans.len();
+        for (number, (request, planned)) in (1..).zip(plans) {
+            // The last request is always sent, since its answer also says that every node knows the other processes as they are.
+            let is_sent = !self.dry_run && (!planned.installed || number == count);
+            let applied = if is_sent { apply_plan(client, request, planned).await? } else { planned };
             if !client.json {
                 print_applied(&applied, self.dry_run);
             }
@@ -400,5 +403,44 @@ fn print_applied(applied: &Applied, dry_run: bool) {
     }
     if applied.created || !applied.changes.is_empty() {
         print_unapproved_writes(&applied.unapproved_writes);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use std::sync::{Arc, Mutex};
+
+    use axum::Json;
+    use axum::extract::Path as UrlPath;
+    use axum::routing::post;
+    use quorate_adapters::http_client::client;
+
+    use super::*;
+    use crate::client::TIMEOUT;
+    use crate::client::connection::Token;
+
+    #[tokio::test]
+    async fn an_installed_process_needs_only_its_dry_run() {
+        let names = ["leave-request", "new-hire", "order-check", "review-reply"];
+        let sent = Arc::new(Mutex::new(Vec::new()));
+        let received = Arc::clone(&sent);
+        let answer = move |UrlPath(process): UrlPath<String>, body: String| {
+            if !serde_json::from_str::<ApplyRequest>(&body).unwrap().dry_run {
+                received.lock().unwrap().push(process.clone());
+            }
+            std::future::ready(Json(Applied { installed: process != "new-hire", process, ..Applied::default() }))
+        };
+        let router = axum::Router::new().route("/processes/{process}/apply", post(answer));
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let base_url = format!("http://{}", listener.local_addr().unwrap());
+        tokio::spawn(async move { axum::serve(listener, router).await });
+        let client =
+            Client { base_url, token: Token::Fixed("t".to_owned()), json: true, http: client(TIMEOUT).unwrap() };
+        let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples");
+        let folders = names.map(|name| examples.join(name)).into();
+        let apply = Apply { folders, dry_run: false, yes: true, strict: false, retire_missing: false };
+        apply.run(&client).await.unwrap();
+        assert_eq!(*sent.lock().unwrap(), ["new-hire", "review-reply"]);
     }
 }

@@ -73,6 +73,9 @@ pub struct Applied {
     /// One sentence for each way in which the process can write without an approval.
     #[serde(default, rename = "unapprovedWrites", skip_serializing_if = "Vec::is_empty")]
     pub unapproved_writes: Vec<String>,
+    /// Set by a dry run that finds no change, if this node knows that all shards have the rules and roles already.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub installed: bool,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

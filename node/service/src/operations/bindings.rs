@@ -9,9 +9,12 @@ use quorate_proto::{Caller, Code, Refusal};
 use quorate_raft::groups::{GroupState, run_blocking};
 use quorate_statemachine::catalog::bindings::Proposal;
 use quorate_statemachine::catalog::{bindings, executed, read};
+use quorate_statemachine::shard;
+use quorate_statemachine::store::Fatal;
 use tokio::time::timeout;
 
 use super::bindings_plan::{Change, no_process};
+use super::drafts::latest_version;
 use super::present_bindings::PresentBindings;
 use super::{OperationError, Operations, Owner, Publisher, Viewer};
 
@@ -94,10 +97,12 @@ impl Operations {
             applied = described;
             plan.describe(&mut applied);
             self.add_consequences(&catalog, caller, &plan.before.bindings, &plan.set, &mut applied).await?;
+            let has_changes = applied.created || !applied.changes.is_empty();
             if change.query.dry_run {
+                applied.installed = !has_changes && self.is_installed(&catalog, &caller.org, &change.process).await?;
                 return Ok(applied);
             }
-            if applied.created || !applied.changes.is_empty() {
+            if has_changes {
                 reply = Some(self.carry_out(caller, id, plan).await?);
                 has_proposed = true;
             }
@@ -119,6 +124,30 @@ impl Operations {
             self.api.spread_roles(&caller.org, &change.process, version).await.map_err(not_spread)?;
         }
         Ok(applied)
+    }
+
+    /// Whether this node has a replica of each shard, and all of them have the present rules and roles of a process. It asks no other
+    /// node: an outdated replica only makes the answer `false`.
+    async fn is_installed(&self, catalog: &GroupState, org: &str, process: &str) -> Result<bool, Fatal> {
+        let Ok(shards) = self.api.all_shards().await else { return Ok(false) };
+        let wanted = bindings::rules(catalog, org, process)?;
+        // A shard gets a version with its first run, so only roles that have changed since its publication can be outdated.
+        let remapped = latest_version(catalog, org, process)?.filter(|version| version.mapping > 0);
+        for group in shards {
+            let Ok(state) = self.api.groups().local_state(group) else { return Ok(false) };
+            if let Some(wanted) = &wanted
+                && *shard::rules::get(&state, org, process)? != wanted.rules
+            {
+                return Ok(false);
+            }
+            if let Some(version) = &remapped
+                && shard::read::version(&state, org, process, version.number)?
+                    .is_none_or(|installed| installed.mapping < version.mapping)
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Runs a check that may prove gates on a thread that serves no requests, once the earlier checks are done.

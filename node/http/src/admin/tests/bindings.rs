@@ -157,6 +157,29 @@ async fn an_edit_does_not_overwrite_an_unseen_change() {
 }
 
 #[tokio::test]
+async fn a_dry_run_says_whether_all_shards_have_the_rules_and_roles() {
+    let server = bound().await;
+    let is_installed = async |bindings: &str| {
+        let request = json!({ "source": with_role(""), "bindings": bindings, "dryRun": true });
+        server.ok("POST", APPLY, request.to_string()).await["installed"] == true
+    };
+    assert!(is_installed(FILE).await);
+    let remapped = FILE.replace("g_1", "g_2");
+    assert!(!is_installed(&remapped).await, "it is a change");
+    let before = server.groups.store(SHARDS[1]);
+    server.groups.set_store(SHARDS[1], MemoryStore::default());
+    assert!(!is_installed(FILE).await, "a shard lacks the rules");
+    server.groups.set_store(SHARDS[1], before);
+    start(&server).await;
+    let before = SHARDS.map(|shard| (shard, server.groups.store(shard)));
+    server.ok("POST", APPLY, body(&with_role(""), &remapped)).await;
+    for (shard, store) in before {
+        server.groups.set_store(shard, store);
+    }
+    assert!(!is_installed(&remapped).await, "a shard has the old roles");
+}
+
+#[tokio::test]
 async fn a_start_the_job_or_a_second_call_completes_an_interrupted_change() {
     let server = bound().await;
     let before = server.groups.store(SHARDS[0]);
