@@ -1,6 +1,6 @@
 //! Computes percentiles, rates and confidence intervals from counters.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use agentprocess::time::Timestamp;
 use agentprocess::{Step, StepKind};
@@ -39,7 +39,9 @@ pub fn report(
     let numbered = || (0u32..).zip(&defined);
     let all_ms = numbered().map(|(position, _)| value(total, &Counter::Step(position, StepCounter::TotalMs)));
     let all_ms = all_ms.fold(0, u64::saturating_add);
-    let newest = |id: &str| versions.get(&scope.version)?.steps.iter().find(|step| step.id == id);
+    let newest = versions.get(&scope.version).into_iter().flat_map(|process| &process.steps);
+    let newest: BTreeMap<_, _> = newest.map(|step| (step.id.as_str(), step)).collect();
+    let newest = |id: &str| newest.get(id).copied();
     let steps: Vec<_> = numbered()
         .map(|(position, step)| step_figures(total, position, step, all_ms, open))
         .filter(|step| step.now + step.reached > 0 || newest(&step.id).is_some_and(has_figures))
@@ -111,7 +113,15 @@ pub(crate) fn has_advisory_check(step: &Step) -> bool {
     step.work().and_then(|work| work.check.as_ref()).is_some_and(|check| check.advisory)
 }
 
+#[cfg(test)]
+thread_local! {
+    /// How many counters this thread has looked up.
+    pub(super) static LOOKUPS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}
+
 fn value(tally: &Tally, counter: &Counter) -> u64 {
+    #[cfg(test)]
+    LOOKUPS.set(LOOKUPS.get() + 1);
     tally.get(counter).map_or(0, |count| u64::try_from(*count).unwrap_or(0))
 }
 
@@ -210,14 +220,14 @@ fn check_figures(tally: &Tally, position: u32, step: &Step, steps: &[&Step]) -> 
     let threshold =
         |percent: u8| ThresholdFigures { percent, passes: passes(of_all(false, percent), of_all(true, percent)) };
     let of_step = |counter| value(tally, &Counter::Step(position, counter));
-    let approvals = (0..).zip(steps).map(|(approval, step)| {
+    let approvals = compared_approvals(tally, position).into_iter().filter_map(|approval| {
         let count = |is_first, is_rejected| of_step(StepCounter::Compared { approval, is_first, is_rejected });
-        ApprovalFigures {
-            step: step.id.clone(),
+        Some(ApprovalFigures {
+            step: steps.get(approval as usize)?.id.clone(),
             first: count(true, false) + count(true, true),
             approved: count(true, false) + count(false, false),
             rejected: count(true, true) + count(false, true),
-        }
+        })
     });
     let approvals: Vec<_> = approvals.filter(|approval| approval.approved + approval.rejected > 0).collect();
     let cases = of_all(false, 0) + of_all(true, 0);
@@ -239,6 +249,16 @@ fn check_figures(tally: &Tally, position: u32, step: &Step, steps: &[&Step]) -> 
         passes: passes(count(false, CheckVerdict::Pass, 0), count(true, CheckVerdict::Pass, 0)),
         thresholds: THRESHOLDS.map(threshold).into(),
     }
+}
+
+/// The positions of the approvals that have counters about the check of the step at `position`.
+fn compared_approvals(tally: &Tally, position: u32) -> BTreeSet<u32> {
+    let bound =
+        |approval, flag| Counter::Step(position, StepCounter::Compared { approval, is_first: flag, is_rejected: flag });
+    let approval = |(counter, _): (&Counter, _)| {
+        if let Counter::Step(_, StepCounter::Compared { approval, .. }) = counter { Some(*approval) } else { None }
+    };
+    tally.range(bound(0, false)..=bound(u32::MAX, true)).filter_map(approval).collect()
 }
 
 /// Wilson's interval is also right if nothing was rejected, which is the usual case.

@@ -1,8 +1,12 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
-use agentprocess::time::Timestamp;
+use std::collections::BTreeMap;
 
-use super::report::passes;
+use agentprocess::Document;
+use agentprocess::time::Timestamp;
+use quorate_proto::figures::{FigureScope, OpenWork};
+
+use super::report::{LOOKUPS, passes, report};
 use super::tables::time;
 use crate::admin::FiguresQuery;
 use crate::spreadsheet::{csv_cell, csv_rows};
@@ -53,4 +57,20 @@ fn a_period_has_whole_days_and_a_limit() {
 fn times_have_a_readable_unit() {
     let times = [0, 1500, 60_000, 34_200_000, 86_400_000, 216_000_000].map(time);
     assert_eq!(times, ["0 ms", "1.5 s", "1 min", "9.5 h", "24 h", "2.5 d"]);
+}
+
+#[test]
+fn ten_times_the_steps_need_at_most_ten_times_the_lookups() {
+    let lookups = |count: usize| {
+        let steps: Vec<_> = (0..count).map(|number| format!("{{ id: s{number}, agent: Work. }}")).collect();
+        let file =
+            format!("---\nname: p\ndescription: d\nsteps: [{}, {{ id: z, finish: ok }}]\n---\n", steps.join(", "));
+        let versions = [(1, Document::read(file.as_bytes()).unwrap().process)].into();
+        let day = Timestamp::parse("2026-10-06T00:00:00Z").unwrap();
+        let scope = FigureScope { org: "o".to_owned(), process: "p".to_owned(), version: 1, since: day, before: day };
+        LOOKUPS.set(0);
+        assert_eq!(report(&versions, &scope, BTreeMap::new(), &OpenWork::default(), Vec::new()).steps.len(), count);
+        LOOKUPS.get()
+    };
+    assert!(lookups(200) <= 10 * lookups(20));
 }
