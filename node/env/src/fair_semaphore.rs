@@ -18,14 +18,19 @@ pub struct FairSemaphore {
 struct Shares {
     /// The semaphore of each owner that uses permits now, and of some that did.
     by_owner: BTreeMap<Owner, Arc<Semaphore>>,
+    /// The key of the latest look-up. It is kept, so that the next one allocates nothing.
+    wanted: Owner,
     size_after_cleaning: usize,
 }
 
 /// Unused shares are forgotten when there are this many, and then each time their number has doubled.
 const SHARES_MIN: usize = 64;
 
-/// An organization, or one of its members.
-type Owner = (String, Option<String>);
+/// The name of an organization. For one of its members, [`SEPARATOR`] and the member's name follow.
+type Owner = Vec<u8>;
+
+/// No UTF-8 text has this byte.
+const SEPARATOR: u8 = 0xFF;
 
 /// A semaphore, and the number of its permits that a request needs.
 type Share = (Arc<Semaphore>, u32);
@@ -72,14 +77,23 @@ impl FairSemaphore {
     }
 
     fn share(&self, organization: &str, member: Option<&str>, permits: u32) -> Arc<Semaphore> {
-        let owner = (organization.to_owned(), member.map(str::to_owned));
         let mut shares = self.shares.lock().unwrap_or_else(PoisonError::into_inner);
         if shares.by_owner.len() >= SHARES_MIN.max(2 * shares.size_after_cleaning) {
             // Permits and waiting callers hold references to their share.
             shares.by_owner.retain(|_, share| Arc::strong_count(share) > 1);
             shares.size_after_cleaning = shares.by_owner.len();
         }
-        Arc::clone(shares.by_owner.entry(owner).or_insert_with(|| Arc::new(Semaphore::new(permits as usize))))
+        let Shares { by_owner, wanted, .. } = &mut *shares;
+        organization.as_bytes().clone_into(wanted);
+        if let Some(member) = member {
+            wanted.push(SEPARATOR);
+            wanted.extend_from_slice(member.as_bytes());
+        }
+        by_owner.get(wanted).cloned().unwrap_or_else(|| {
+            let share = Arc::new(Semaphore::new(permits as usize));
+            by_owner.insert(wanted.clone(), Arc::clone(&share));
+            share
+        })
     }
 }
 

@@ -133,10 +133,10 @@ impl GatewayServer {
         let announce = from_fn_with_state(closing.clone(), announce_stop);
         let guard = Live::fixed(guard);
         let layers =
-            (announce.clone(), from_fn_with_state(guard.clone(), check_host), from_fn_with_state(guard, guard::check));
+            (announce.clone(), from_fn_with_state(guard.clone(), check_host), from_fn_with_state(guard, guard::layer));
         // `stop` has the time limit.
         let limits = ConnectionLimits { stop_timeout: Duration::MAX, ..limits };
-        let mcp = gateway.router().route_layer(from_fn(batch::answer)).layer(layers);
+        let mcp = gateway.router().route_layer(from_fn(batch::layer)).layer(layers);
         // Load balancers call a replica by its IP address, so the probes pass no guard.
         let router = mcp.merge(gateway.probe_router().layer(announce.clone()));
         let served = port.serve(router, limits, stop_listening.clone());

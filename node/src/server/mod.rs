@@ -14,8 +14,8 @@ mod process_metrics;
 pub(crate) mod signal;
 mod startup;
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use agentprocess::time::{Span, Timestamp};
@@ -45,7 +45,6 @@ use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
 pub use options::{AdminListen, ClusterOptions, LiveSettings, Options};
 pub use process_metrics::ALLOCATIONS;
-use startup::StartupRouter;
 
 use crate::version::COMMIT;
 
@@ -96,16 +95,18 @@ impl Server {
         process_metrics::register(&metrics, options.trace_metrics, &live);
         let (limits, admin_limits) = connection_limits();
         let mut serve_listener = |listener: Listener, limits: ConnectionLimits, starting: Router| {
-            let (router, tracker) = (StartupRouter::new(closing.clone()), TaskTracker::new());
+            let listener = Listener { closing: closing.clone(), ..listener };
+            let (started, tracker) = (Arc::new(OnceLock::new()), TaskTracker::new());
+            let routes = startup::until_started(starting, Arc::clone(&started));
             let (metrics, stop) = (Arc::clone(&metrics), Box::pin(stop.clone().cancelled_owned()));
-            let served = serve::serve(listener, router.router(starting), limits, metrics, tracker.clone(), stop);
+            let served = serve::serve(listener, routes, limits, metrics, tracker.clone(), stop);
             tasks.push(AbortOnDropHandle::new(tokio::spawn(served)));
-            (router, tracker)
+            (started, tracker)
         };
         let (waiting_for, waiting_for_receiver) = watch::channel("opening the data folder".to_owned());
         let unavailable = startup::unavailable(waiting_for_receiver).route("/livez", get(async || "alive\n"));
-        let (public_router, public_tracker) = serve_listener(public_listener, limits, unavailable.clone());
-        let (admin_router, admin_tracker) = serve_listener(admin_listener, admin_limits, unavailable);
+        let (public_routes, public_tracker) = serve_listener(public_listener, limits, unavailable.clone());
+        let (admin_routes, admin_tracker) = serve_listener(admin_listener, admin_limits, unavailable);
 
         let ports = Ports {
             clock: options.clock,
@@ -177,12 +178,13 @@ impl Server {
             upload_bytes_max: options.settings.upload_bytes_max,
             limits,
             pages: pages.merge(hooks).merge(receipts::routes(&node.api)),
+            probes: public_health(readiness).merge(cluster_id(&node.cluster_id)),
             rate_limit,
             metrics,
             tracker: public_tracker,
         });
-        public_router.set(routes.merge(public_health(readiness)).merge(cluster_id(&node.cluster_id)));
-        admin_router.set(admin::admin(&administration));
+        public_routes.get_or_init(|| routes);
+        admin_routes.get_or_init(|| admin::admin(&administration).into());
         Ok(Self { mcp_url, admin_url, groups: Arc::clone(&node.groups), node, closing, stop, tasks })
     }
 

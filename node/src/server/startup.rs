@@ -1,53 +1,20 @@
 //! Responds to requests while the node is starting.
 
-use std::convert::Infallible;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use axum::Router;
-use axum::extract::Request;
 use axum::http::{StatusCode, header};
-use axum::response::{IntoResponse, Response};
 use axum::routing::any;
-use quorate_http::http::serve::close_connection;
+use quorate_http::http::serve::Routes;
 use quorate_proto::released_texts::NOT_READY;
 use quorate_service::node::Readiness;
 use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
-use tower::ServiceExt;
 
-/// A router that is replaced once the node has started.
-pub(super) struct StartupRouter {
-    started: Arc<OnceLock<Router>>,
-    /// Once this token is cancelled, responses ask clients to close their connections.
-    closing: CancellationToken,
-}
-
-impl StartupRouter {
-    pub(super) fn new(closing: CancellationToken) -> Self {
-        Self { started: Arc::default(), closing }
-    }
-
-    /// Serves this router from now on. Call it once.
-    pub(super) fn set(&self, router: Router) {
-        drop(self.started.set(router));
-    }
-
-    /// Serves `starting` until [`Self::set`] is called.
-    pub(super) fn router(&self, starting: Router) -> Router {
-        let (started, closing) = (Arc::clone(&self.started), self.closing.clone());
-        Router::new().fallback_service(tower::service_fn(move |request: Request| {
-            let (router, closing) = (started.get().unwrap_or(&starting).clone(), closing.clone());
-            async move {
-                let version = request.version();
-                let mut response = router.oneshot(request).await.into_response();
-                if closing.is_cancelled() {
-                    close_connection(response.headers_mut(), version);
-                }
-                Ok::<Response, Infallible>(response)
-            }
-        }))
-    }
+/// Serves `starting` until `started` is set.
+pub(super) fn until_started(starting: Router, started: Arc<OnceLock<Routes>>) -> Routes {
+    let starting = Routes::from(starting);
+    Routes::new(move |request, peer| started.get().unwrap_or(&starting).respond(request, peer))
 }
 
 /// Responds to every request with 503 and what the node is waiting for.

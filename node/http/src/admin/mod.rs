@@ -90,16 +90,16 @@ pub fn admin(admin: &Arc<Admin>) -> Router {
     let document = axum::Json(document::finish(router.document));
     // Probes and scrapers use a node's current address as Host. `/livez`, `/readyz` and `/metrics` have no data of
     // runs, so DNS rebinding reveals nothing secret here.
-    let any_host = from_fn_with_state(admin.guard.map(|guard| Arc::new(guard.for_any_host())), guard::check);
+    let any_host = from_fn_with_state(admin.guard.map(|guard| Arc::new(guard.for_any_host())), guard::layer);
     let health = health(Arc::clone(&admin.metrics), Arc::clone(&admin.readiness));
     let health = health.merge(cluster::gate_probe(Arc::clone(&admin.operations.gate))).layer(any_host);
     let elsewhere = format!("This is the administration listener. The public one has {}/api/v1.", admin.public_url);
     let elsewhere = move || std::future::ready(AdminError::from(Refusal::new(Code::NotFound, elsewhere.clone())));
     Router::new()
-        .merge(api.layer(from_fn_with_state(Arc::new(auth), bearer::check)))
+        .merge(api.layer(from_fn_with_state(Arc::new(auth), bearer::layer)))
         .route("/admin/v1/openapi.json", get(move || std::future::ready(document.clone())))
         .route("/api/v1/{*rest}", any(elsewhere))
-        .layer(from_fn_with_state(admin.guard.clone(), guard::check))
+        .layer(from_fn_with_state(admin.guard.clone(), guard::layer))
         .merge(health)
-        .layer(from_fn_with_state(Arc::clone(&admin.metrics), observe::observe))
+        .layer(from_fn_with_state(Arc::clone(&admin.metrics), observe::layer))
 }

@@ -7,11 +7,13 @@ use axum::http::header::{self, HeaderMap};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use quorate_service::api::{Tool, extension_tools};
-use rmcp::model::{CallToolRequest, JsonRpcMessage, ProtocolVersion, RequestId, RequestMetaObject};
+use rmcp::model::{ProtocolVersion, RequestId, RequestMetaObject};
 use rmcp::transport::common::http_header::{
     BASE64_HEADER_PREFIX, BASE64_HEADER_SUFFIX, HEADER_MCP_METHOD, HEADER_MCP_NAME, HEADER_MCP_PROTOCOL_VERSION,
     JSON_MIME_TYPE,
 };
+
+use super::json_rpc::ToolCall;
 
 /// A call that the SDK would pass to its tool.
 pub struct McpCall {
@@ -22,13 +24,10 @@ pub struct McpCall {
 }
 
 impl McpCall {
-    /// Reads a message without its arguments. Returns `None` if the SDK would refuse the call, or there is no such tool.
-    pub fn accept(headers: &HeaderMap, message: &[u8], tools: &'static [Tool]) -> Option<Self> {
-        // Cheaper than `ClientJsonRpcMessage`, which tries all kinds of requests.
-        let message: JsonRpcMessage<CallToolRequest, (), ()> = serde_json::from_slice(message).ok()?;
-        let (request, id) = message.into_request()?;
-        let tool = tools.iter().chain(extension_tools()).find(|tool| tool.name == request.params.name)?;
-        let meta = request.extensions.get::<RequestMetaObject>().cloned().unwrap_or_default();
+    /// Returns `None` if the SDK would refuse the call, or there is no such tool.
+    pub fn accept(headers: &HeaderMap, call: &ToolCall<'_>, tools: &'static [Tool]) -> Option<Self> {
+        let (id, meta) = call.id_and_meta()?;
+        let tool = tools.iter().chain(extension_tools()).find(|tool| tool.name == call.name())?;
         let version = accepted_version(headers, &meta, "tools/call", Some(tool.name))?;
         Some(Self { id, tool, has_result_type: !version.has_initialize() })
     }
@@ -82,7 +81,8 @@ fn encodes(header: &str, text: &str) -> bool {
 /// The SDK requires that a client also accepts event streams. Every response here is JSON, so JSON is enough.
 pub fn accepts_json(headers: &HeaderMap) -> bool {
     let mut values = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
-    let accepts = |value: &str| value.to_ascii_lowercase().contains(JSON_MIME_TYPE) || value.contains("*/*");
+    let is_json = |part: &[u8]| part.eq_ignore_ascii_case(JSON_MIME_TYPE.as_bytes());
+    let accepts = |value: &str| value.as_bytes().windows(JSON_MIME_TYPE.len()).any(is_json) || value.contains("*/*");
     !headers.contains_key(header::ACCEPT) || values.any(accepts)
 }
 

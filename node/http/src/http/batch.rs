@@ -1,7 +1,7 @@
 //! Answers batches of JSON-RPC messages, which revision 2025-03-26 of MCP demands. Later revisions have none.
 //!
-//! The handler of `/mcp` reads and refuses a batch, and adds the request to its response as an [`BatchRequest`]. This layer then sends each
-//! message through the inner layers as a request of its own. So each passes the same checks and limits as a single call.
+//! The handler of `/mcp` reads and refuses a batch, and adds the request to its response as a [`BatchRequest`]. [`answer`] then passes on each
+//! message as a request of its own. So each passes the same checks and limits as a single call.
 
 use std::convert::Infallible;
 
@@ -35,8 +35,17 @@ pub(super) fn is_batch(body: &[u8]) -> bool {
     body.trim_ascii_start().starts_with(b"[")
 }
 
-pub async fn answer(request: Request, next: Next) -> Response {
-    let mut response = next.clone().run(request).await;
+/// [`answer`] as a layer of a router.
+pub async fn layer(request: Request, next: Next) -> Response {
+    answer(request, move |request| next.run(request)).await
+}
+
+/// `next` answers one message.
+pub async fn answer<F: Future<Output = Response> + Send + 'static>(
+    request: Request,
+    next: impl FnOnce(Request) -> F + Clone + Send + 'static,
+) -> Response {
+    let mut response = next.clone()(request).await;
     let Some((mut parts, body)) = response.extensions_mut().remove::<BatchRequest>() else { return response };
     // Clients of that revision need not send the header.
     if parts.headers.get(HEADER_MCP_PROTOCOL_VERSION).is_some_and(|revision| revision != REVISION) {
@@ -62,13 +71,17 @@ pub async fn answer(request: Request, next: Next) -> Response {
 }
 
 /// Answers one message of a batch. Returns `None` for a notification.
-async fn answer_one(parts: Parts, message: Bytes, next: Next) -> Option<Bytes> {
+async fn answer_one<F: Future<Output = Response>>(
+    parts: Parts,
+    message: Bytes,
+    next: impl FnOnce(Request) -> F,
+) -> Option<Bytes> {
     if is_batch(&message) {
         return failure(None, ErrorData::invalid_request("a batch cannot contain another one", None));
     }
     let head = |json: &[u8]| serde_json::from_slice::<Head>(json).unwrap_or_default();
     let id = head(&message).id;
-    let response = next.run(Request::from_parts(parts, message.into())).await;
+    let response = next(Request::from_parts(parts, message.into())).await;
     let status = response.status();
     if status == StatusCode::ACCEPTED {
         return None;

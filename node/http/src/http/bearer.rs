@@ -1,5 +1,6 @@
 //! Authenticates requests by bearer token (AUTH-401), and tells clients where to get one (RFC 9728).
 
+use std::fmt::Write as _;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,6 +36,7 @@ pub const SEEN_HEADER: &str = "quorate-seen";
 const GATEWAY_HEADER: &str = "quorate-gateway";
 /// With this profile, a person gets no verdict of a blind sample, and so does not end the sample.
 pub const BLIND_PROFILE: &str = "quorate-blind-1";
+const ADDRESS_BYTES_MAX: usize = 39;
 const KEY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 pub struct BearerAuth {
@@ -138,16 +140,33 @@ impl BearerAuth {
     }
 }
 
-/// Refuses a request without a valid token. Adds the `Arc<Caller>` to the extensions of all others.
-pub async fn check(State(auth): State<Arc<BearerAuth>>, mut request: Request, next: Next) -> Response {
-    let Some(token) = token(request.headers()) else { return auth.refuse(request.uri(), None) };
+/// [`check`] as a layer of a router. It adds the `Arc<Caller>` and any [`UsedKey`] to the extensions of the request.
+pub async fn layer(State(auth): State<Arc<BearerAuth>>, request: Request, next: Next) -> Response {
     let address = request.extensions().get::<ConnectInfo<IpAddr>>().map(|info| info.0);
+    let next = |mut request: Request, caller: Arc<Caller>, key: Option<UsedKey>| {
+        request.extensions_mut().insert(caller);
+        if let Some(key) = key {
+            request.extensions_mut().insert(key);
+        }
+        next.run(request)
+    };
+    check(&auth, address, request, next).await
+}
+
+/// Refuses a request without a valid token, or beyond its caller's rate. `address` is that of the client.
+pub async fn check<F: Future<Output = Response>>(
+    auth: &BearerAuth,
+    address: Option<IpAddr>,
+    request: Request,
+    next: impl FnOnce(Request, Arc<Caller>, Option<UsedKey>) -> F,
+) -> Response {
+    let Some(token) = token(request.headers()) else { return auth.refuse(request.uri(), None) };
     match auth.caller(token, request.headers().get(GATEWAY_HEADER)).await {
         Ok(caller) if caller.is_machine() && !auth.admits_machines => {
             auth.refuse(request.uri(), Some(&AuthError::Machine))
         }
         Ok(mut caller) => {
-            let key = token.starts_with(TOKEN_PREFIX).then(|| token.to_owned());
+            let key = token.starts_with(TOKEN_PREFIX).then(|| Arc::from(token));
             let bytes = request.body().size_hint().upper().unwrap_or(UNKNOWN_LENGTH);
             let _turn = match auth.rate_limit.wait((&caller.org, &caller.id), bytes).await {
                 Ok(turn) => turn,
@@ -156,7 +175,7 @@ pub async fn check(State(auth): State<Arc<BearerAuth>>, mut request: Request, ne
                     return StatusCode::TOO_MANY_REQUESTS.into_response();
                 }
             };
-            caller.client.address = address.map(|address| address.to_string());
+            caller.client.address = address.map(address_text);
             let profiles = request.headers().get(PROFILES_HEADER).and_then(|value| value.to_str().ok());
             let has = |profile: &str| profiles.is_some_and(|names| names.split(',').any(|name| name.trim() == profile));
             if has(TOOLS_PROFILE) {
@@ -175,12 +194,8 @@ pub async fn check(State(auth): State<Arc<BearerAuth>>, mut request: Request, ne
             if has(BLIND_PROFILE) {
                 caller = caller.without_verdicts();
             }
-            request.extensions_mut().insert(Arc::new(caller));
-            let key = key.map(|key| UsedKey { authenticator: auth.authenticator.get(), key: key.into() });
-            if let Some(key) = &key {
-                request.extensions_mut().insert(key.clone());
-            }
-            let response = next.run(request).await;
+            let key = key.map(|key| UsedKey { authenticator: auth.authenticator.get(), key });
+            let response = next(request, Arc::new(caller), key.clone()).await;
             match key {
                 Some(key) => end_with_key(response, key),
                 None => response,
@@ -192,6 +207,14 @@ pub async fn check(State(auth): State<Arc<BearerAuth>>, mut request: Request, ne
             auth.refuse(request.uri(), Some(&error))
         }
     }
+}
+
+/// `to_string` would grow the text while it writes.
+fn address_text(address: IpAddr) -> String {
+    let mut text = String::with_capacity(ADDRESS_BYTES_MAX);
+    // Writing to memory cannot fail.
+    let _ = write!(text, "{address}");
+    text
 }
 
 /// The agent key of a request. It can be revoked while the request waits.

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use axum::Json;
 use axum::body::{Body, Bytes};
-use axum::http::{Extensions, StatusCode, header};
+use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::future::OptionFuture;
 use quorate_env::backoff::Backoff;
@@ -15,15 +15,15 @@ use quorate_proto::Caller;
 use quorate_service::api::envelope::{Envelope, refused, retry};
 use quorate_service::api::{Tool, is_empty_answer};
 use rmcp::model::{ErrorData, JsonRpcError};
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument as _;
 
 use super::accept::McpCall;
 use super::bearer::UsedKey;
 use super::body::BodyReader;
-use super::memory_budget::{MemoryPermit, SMALL_BYTES};
+use super::memory_budget::{CALLS_MAX, MemoryPermit, SMALL_BYTES};
 use super::observe::{HttpRequestId, Metrics, ToolOutcome};
-use super::serve::Stopping;
 use super::tools::Tools;
 use super::{json_rpc, transfer};
 
@@ -31,6 +31,14 @@ pub enum Arguments {
     /// The arguments as they were sent, with the memory reserved for the body.
     Complete(Bytes, MemoryPermit),
     TooLarge,
+}
+
+/// The authenticated client of a request.
+pub struct Sender {
+    pub caller: Arc<Caller>,
+    pub key: Option<UsedKey>,
+    /// Ends the waits of its request.
+    pub stopping: CancellationToken,
 }
 
 /// MCP and plain HTTP share it, and so all limits and metrics.
@@ -55,22 +63,20 @@ impl Calls {
         &self,
         call: McpCall,
         arguments: Arguments,
-        caller: Arc<Caller>,
-        (request, extensions): (&HttpRequestId, &Extensions),
+        sender: &Sender,
+        request: &HttpRequestId,
         start: Instant,
     ) -> Response {
         let (tool, mut waited) = (call.tool, Duration::ZERO);
         let envelope = match arguments {
             Arguments::TooLarge => Some(self.tools.too_large(tool)),
-            Arguments::Complete(arguments, permit) => {
-                self.call(tool, (&caller, extensions), (arguments, permit), &mut waited).await
-            }
+            Arguments::Complete(arguments, permit) => self.call(tool, sender, (arguments, permit), &mut waited).await,
         };
         let (mut response, outcome) = if let Some(envelope) = envelope {
-            let (body, outcome) = self.body(&call, &envelope, &caller);
-            (([(header::CONTENT_TYPE, "application/json")], body).into_response(), outcome)
+            let (body, outcome) = self.body(&call, &envelope, &sender.caller);
+            (([(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))], body).into_response(), outcome)
         } else {
-            let error = ErrorData::internal_error(format!("internal error; request {}", request.0), None);
+            let error = ErrorData::internal_error(format!("internal error; request {}", request.as_str()), None);
             let error = Json(JsonRpcError::new(Some(call.id), error));
             ((StatusCode::INTERNAL_SERVER_ERROR, error).into_response(), "internal")
         };
@@ -84,7 +90,7 @@ impl Calls {
     pub async fn call(
         &self,
         tool: &'static Tool,
-        (caller, extensions): (&Arc<Caller>, &Extensions),
+        Sender { caller, key, stopping }: &Sender,
         (arguments, permit): (Bytes, MemoryPermit),
         waited: &mut Duration,
     ) -> Option<Envelope> {
@@ -97,19 +103,18 @@ impl Calls {
             return once(arguments, permit).await;
         }
         let (start, mut pause) = (tokio::time::Instant::now(), Backoff::new(WAIT_PAUSE, WAIT_PAUSE_MAX));
-        let stopping = extensions.get::<Stopping>().cloned().unwrap_or_default().0;
         loop {
             let answer = once(arguments.clone(), None).await?;
             if !is_empty_answer(&answer) {
                 return Some(answer);
             }
-            let (began, key) = (Instant::now(), extensions.get::<UsedKey>());
+            let began = Instant::now();
             let wait = async {
                 let is_ready = self.tools.wait_for_answer(caller, tool, &arguments, start).await;
                 if is_ready && began.elapsed() < WAIT_PAUSE_MAX {
                     tokio::time::sleep(pause.next_delay().saturating_sub(began.elapsed())).await;
                 }
-                is_ready && OptionFuture::from(key.map(UsedKey::is_accepted)).await.unwrap_or(true)
+                is_ready && OptionFuture::from(key.as_ref().map(UsedKey::is_accepted)).await.unwrap_or(true)
             };
             let is_ready = stopping.run_until_cancelled(Box::pin(wait)).await;
             *waited += began.elapsed();
@@ -120,11 +125,15 @@ impl Calls {
     }
 
     /// Waits until the caller may run this call. Returns why not if that takes too long.
-    async fn reserve(&self, caller: &Caller, arguments: &[u8]) -> Result<[MemoryPermit; 2], &'static str> {
+    async fn reserve(&self, caller: &Caller, arguments: &[u8]) -> Result<[MemoryPermit; 2], String> {
         let memory = &self.bodies.memory;
         let running = memory.start_call(caller).await.map_err(|_| {
             self.metrics.count_limit_refusal("running_calls");
-            "too many calls of your organization are running"
+            let (caller_max, organization_max) = (CALLS_MAX / 4, CALLS_MAX / 2);
+            format!(
+                "too many calls are running: a node runs {caller_max} of a caller, {organization_max} of an organization, \
+                 and {CALLS_MAX} in all"
+            )
         })?;
         let reserved = memory.reserve_call(caller, arguments).await;
         Ok([running, reserved.map_err(|_| "this node has no free memory for requests")?])
@@ -152,7 +161,7 @@ impl Calls {
     ) -> Option<Envelope> {
         let permits = match self.reserve(caller, &arguments).await {
             Ok([running, memory]) => [body_permit, running, memory],
-            Err(why) => return Some(refused(&retry(why))),
+            Err(why) => return Some(refused(&retry(&why))),
         };
         let work = work(arguments);
         let call = async move {

@@ -4,6 +4,7 @@
 //! the same id. Then both takes answer without a step, which any take may do.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, RandomState};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -12,14 +13,15 @@ use rmcp::model::RequestId;
 use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
 
-/// The organization, the caller and the id of the call, and a number that tells equal ones apart.
-type Key = ([String; 3], u64);
+/// The hash of the organization, the caller and the id of the call, and a number that tells equal ones apart.
+type Key = (u64, u64);
 
 /// The takes that run on this node.
 #[derive(Default)]
 pub(super) struct RunningTakes {
     running: Mutex<BTreeMap<Key, CancellationToken>>,
     count: AtomicU64,
+    hasher: RandomState,
 }
 
 /// The take can be cancelled until this is dropped.
@@ -39,8 +41,8 @@ struct Cancelled {
 
 impl RunningTakes {
     pub(super) fn add(&self, caller: &Caller, id: &RequestId, token: CancellationToken) -> TakeGuard<'_> {
-        let key = (name(caller, id), self.count.fetch_add(1, Ordering::Relaxed));
-        self.lock().insert(key.clone(), token);
+        let key = (self.hash(caller, id), self.count.fetch_add(1, Ordering::Relaxed));
+        self.lock().insert(key, token);
         TakeGuard(self, key)
     }
 
@@ -49,11 +51,15 @@ impl RunningTakes {
         if let Ok(Notification { method, params }) = serde_json::from_slice(message)
             && method == "notifications/cancelled"
         {
-            let name = name(caller, &params.request_id);
-            for (_, token) in self.lock().range((name.clone(), 0)..=(name, u64::MAX)) {
+            let hash = self.hash(caller, &params.request_id);
+            for (_, token) in self.lock().range((hash, 0)..=(hash, u64::MAX)) {
                 token.cancel();
             }
         }
+    }
+
+    fn hash(&self, caller: &Caller, id: &RequestId) -> u64 {
+        self.hasher.hash_one((&caller.org, &caller.id, id))
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Key, CancellationToken>> {
@@ -65,8 +71,4 @@ impl Drop for TakeGuard<'_> {
     fn drop(&mut self) {
         self.0.lock().remove(&self.1);
     }
-}
-
-fn name(caller: &Caller, id: &RequestId) -> [String; 3] {
-    [caller.org.clone(), caller.id.clone(), serde_json::to_string(id).unwrap_or_default()]
 }

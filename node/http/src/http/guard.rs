@@ -59,7 +59,7 @@ impl Guard {
 
     /// The address of the client. Each proxy adds the address that it sees to the end of `X-Forwarded-For`, so the last one that
     /// is no trusted proxy's is the client's. Anyone can have written those before it.
-    fn client_address(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
+    pub(super) fn client_address(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
         let is_trusted = |address: IpAddr| self.proxies.iter().any(|proxy| proxy.contains(&address));
         let values = headers.get_all(X_FORWARDED_FOR).iter().rev();
         let mut hops = values.flat_map(|value| value.to_str().unwrap_or_default().rsplit(','));
@@ -77,14 +77,14 @@ impl Guard {
         }
         // A request can name several hosts, and a proxy may have checked only one of them.
         let in_headers = request.headers().get_all(header::HOST).iter().map(|host| host.to_str().ok()?.parse().ok());
-        let named: Option<Vec<Authority>> = in_headers.chain(request.uri().authority().cloned().map(Some)).collect();
+        let mut named = in_headers.chain(request.uri().authority().cloned().map(Some)).peekable();
         let is_allowed = |host: &Authority| {
             let is = |allowed: &str| {
                 host.as_str().eq_ignore_ascii_case(allowed) || host.host().eq_ignore_ascii_case(allowed)
             };
             self.hosts.iter().any(|allowed| is(allowed))
         };
-        named.is_some_and(|hosts| !hosts.is_empty() && hosts.iter().all(is_allowed))
+        named.peek().is_some() && named.all(|host| host.as_ref().is_some_and(is_allowed))
     }
 
     fn allows_origin(&self, origin: &HeaderValue) -> bool {
@@ -102,19 +102,28 @@ impl Guard {
     }
 }
 
-/// Refuses other hosts and origins with 403, and answers the CORS preflight requests of allowed origins.
-pub async fn check(State(guard): State<LiveGuard>, mut request: Request, next: Next) -> Response {
+/// [`check`] as a layer of a router. It also replaces the address of a proxy by that of its client.
+pub async fn layer(State(guard): State<LiveGuard>, mut request: Request, next: Next) -> Response {
     let guard = guard.get();
+    if let Some(ConnectInfo(peer)) = request.extensions().get::<ConnectInfo<IpAddr>>().copied() {
+        let address = guard.client_address(peer, request.headers());
+        request.extensions_mut().insert(ConnectInfo(address));
+    }
+    check(&guard, request, |request| next.run(request)).await
+}
+
+/// Refuses other hosts and origins with 403, and answers the CORS preflight requests of allowed origins.
+pub async fn check<F: Future<Output = Response>>(
+    guard: &Guard,
+    request: Request,
+    next: impl FnOnce(Request) -> F,
+) -> Response {
     if !guard.allows_host(&request) {
         let text =
             format!("this {HOST_NOT_ALLOWED} here; see the setting allowed_hosts, or use /readyz for health checks\n");
         return (StatusCode::FORBIDDEN, text).into_response();
     }
-    if let Some(ConnectInfo(peer)) = request.extensions().get::<ConnectInfo<IpAddr>>().copied() {
-        let address = guard.client_address(peer, request.headers());
-        request.extensions_mut().insert(ConnectInfo(address));
-    }
-    let Some(origin) = request.headers().get(header::ORIGIN).cloned() else { return next.run(request).await };
+    let Some(origin) = request.headers().get(header::ORIGIN).cloned() else { return next(request).await };
     if !guard.allows_origin(&origin) {
         return (StatusCode::FORBIDDEN, "this origin is not allowed here\n").into_response();
     }
@@ -122,7 +131,7 @@ pub async fn check(State(guard): State<LiveGuard>, mut request: Request, next: N
     let mut response = if names_method && request.method() == Method::OPTIONS {
         preflight(request.headers())
     } else {
-        next.run(request).await
+        next(request).await
     };
     let headers = response.headers_mut();
     headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);

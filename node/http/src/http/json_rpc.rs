@@ -4,79 +4,123 @@
 //! So the arguments of a tool call are cut out of the body as text and go to the tool as they were sent, and its answer is
 //! written into the response as text.
 
+use std::borrow::Cow;
+
 use axum::body::Bytes;
-use rmcp::model::{ErrorData, JsonRpcError, RequestId};
+use rmcp::model::{ErrorData, JsonRpcError, RequestId, RequestMetaObject};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 const NO_ARGUMENTS: &[u8] = b"{}";
 
-#[derive(Debug, PartialEq)]
-pub struct SplitMessage {
-    /// The message. In a tool call, `{}` stands for the arguments.
-    pub message: Bytes,
-    /// The arguments of a tool call as they were sent, a slice of the body. `None` for any other message.
-    pub arguments: Option<Bytes>,
+/// A message with the method `tools/call`. Its parts are slices of the body.
+#[derive(Debug)]
+pub struct ToolCall<'a> {
+    body: &'a Bytes,
+    message: Message<'a>,
+    params: Params<'a>,
 }
 
-#[derive(Deserialize)]
+#[derive(Debug, Deserialize)]
 struct Message<'a> {
-    #[serde(borrow, default)]
+    #[serde(borrow)]
+    jsonrpc: Option<&'a RawValue>,
+    #[serde(borrow)]
     id: Option<&'a RawValue>,
-    #[serde(default)]
-    method: Option<String>,
-    #[serde(borrow, default)]
+    #[serde(borrow)]
+    method: Option<Text<'a>>,
+    #[serde(borrow)]
     params: Option<&'a RawValue>,
+    #[serde(borrow, default, deserialize_with = "present")]
+    result: Option<&'a RawValue>,
+    #[serde(borrow, default, deserialize_with = "present")]
+    error: Option<&'a RawValue>,
 }
 
-#[derive(Deserialize)]
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
 struct Params<'a> {
+    #[serde(borrow)]
+    name: Text<'a>,
     #[serde(borrow, default, deserialize_with = "present")]
     arguments: Option<&'a RawValue>,
-    #[serde(rename = "name")]
-    _name: String,
+    #[serde(borrow, rename = "_meta")]
+    meta: Option<&'a RawValue>,
+    #[serde(borrow, default, deserialize_with = "present")]
+    input_responses: Option<&'a RawValue>,
+    #[serde(borrow, default, deserialize_with = "present")]
+    request_state: Option<&'a RawValue>,
 }
+
+/// A string, which is copied only if it has escapes.
+#[derive(Debug, Deserialize)]
+struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
 
 /// Keeps `null` as a value. Clients in Go send it for no arguments, and the SDK refuses it.
 fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de RawValue>, D::Error> {
     <&RawValue>::deserialize(deserializer).map(Some)
 }
 
-/// Cuts the arguments of a tool call out of a body.
-pub fn split(body: &Bytes) -> Result<SplitMessage, Box<JsonRpcError>> {
-    // Serde would read a list as a struct.
-    if super::batch::is_batch(body) {
-        let error = ErrorData::invalid_request("a message must be an object", None);
-        return Err(JsonRpcError::new(None, error).into());
+fn parse<'a, T: Deserialize<'a>>(value: &'a RawValue) -> Option<T> {
+    serde_json::from_str(value.get()).ok()
+}
+
+impl<'a> ToolCall<'a> {
+    /// Returns `None` for any other message.
+    pub fn read(body: &'a Bytes) -> Result<Option<Self>, Box<JsonRpcError>> {
+        // Serde would read a list as a struct.
+        if super::batch::is_batch(body) {
+            let error = ErrorData::invalid_request("a message must be an object", None);
+            return Err(JsonRpcError::new(None, error).into());
+        }
+        let message: Message = serde_json::from_slice(body).map_err(|e| {
+            let text = format!("not a JSON-RPC message: {e}");
+            let is_json = e.is_data();
+            let error =
+                if is_json { ErrorData::invalid_request(text, None) } else { ErrorData::parse_error(text, None) };
+            JsonRpcError::new(None, error)
+        })?;
+        if message.method.as_ref().is_none_or(|method| method.0 != "tools/call") {
+            return Ok(None);
+        }
+        let invalid_params =
+            |text: String| JsonRpcError::new(message.id.and_then(parse), ErrorData::invalid_params(text, None));
+        // Serde would read a list as a struct, and the SDK would take a call without a name for another method.
+        let Some(params) = message.params.filter(|params| params.get().starts_with('{')) else {
+            return Err(invalid_params("tools/call takes an object of params".to_owned()).into());
+        };
+        let params = serde_json::from_str(params.get()).map_err(|e| invalid_params(format!("params: {e}")))?;
+        Ok(Some(Self { body, message, params }))
     }
-    let message: Message = serde_json::from_slice(body).map_err(|e| {
-        let text = format!("not a JSON-RPC message: {e}");
-        let is_json = e.is_data();
-        let error = if is_json { ErrorData::invalid_request(text, None) } else { ErrorData::parse_error(text, None) };
-        JsonRpcError::new(None, error)
-    })?;
-    if message.method.as_deref() != Some("tools/call") {
-        return Ok(SplitMessage { message: body.clone(), arguments: None });
+
+    pub fn name(&self) -> &str {
+        &self.params.name.0
     }
-    let invalid_params = |text: String| {
-        let id: Option<RequestId> = message.id.and_then(|id| serde_json::from_str(id.get()).ok());
-        JsonRpcError::new(id, ErrorData::invalid_params(text, None))
-    };
-    // Serde would read a list as a struct, and the SDK would take a call without a name for another method.
-    let Some(params) = message.params.filter(|params| params.get().starts_with('{')) else {
-        return Err(invalid_params("tools/call takes an object of params".to_owned()).into());
-    };
-    let params: Params = serde_json::from_str(params.get()).map_err(|e| invalid_params(format!("params: {e}")))?;
-    let Some(arguments) = params.arguments else {
-        return Ok(SplitMessage { message: body.clone(), arguments: Some(Bytes::from_static(NO_ARGUMENTS)) });
-    };
-    // The raw value is a part of the body, so the difference of their addresses is its offset.
-    let text = arguments.get();
-    let start = text.as_ptr().addr() - body.as_ptr().addr();
-    let end = start + text.len();
-    let message = [&body[..start], NO_ARGUMENTS, &body[end..]].concat().into();
-    let arguments = if text == "null" { Bytes::from_static(NO_ARGUMENTS) } else { body.slice(start..end) };
-    Ok(SplitMessage { message, arguments: Some(arguments) })
+
+    /// The id and the metadata, or `None` if the SDK would not read the message as a request.
+    pub fn id_and_meta(&self) -> Option<(RequestId, RequestMetaObject)> {
+        let (message, params) = (&self.message, &self.params);
+        let is_request = parse::<Text>(message.jsonrpc?)?.0 == "2.0"
+            && message.result.or(message.error).is_none()
+            && params.input_responses.is_none_or(|responses| responses.get().starts_with('{'))
+            && params.request_state.is_none_or(|state| state.get().starts_with('"'));
+        let meta = if let Some(meta) = params.meta { parse(meta)? } else { RequestMetaObject::default() };
+        is_request.then_some((parse(message.id?)?, meta))
+    }
+
+    /// The arguments as they were sent.
+    pub fn arguments(&self) -> Bytes {
+        let sent = self.params.arguments.map(RawValue::get).filter(|text| *text != "null");
+        sent.map_or(Bytes::from_static(NO_ARGUMENTS), |text| self.body.slice_ref(text.as_bytes()))
+    }
+
+    /// The message with `{}` as its arguments, for the SDK.
+    pub fn without_arguments(&self) -> Bytes {
+        let Some(text) = self.params.arguments.map(RawValue::get) else { return self.body.clone() };
+        // The raw value is a part of the body, so the difference of their addresses is its offset.
+        let start = text.as_ptr().addr() - self.body.as_ptr().addr();
+        [&self.body[..start], NO_ARGUMENTS, &self.body[start + text.len()..]].concat().into()
+    }
 }
 
 /// The response to a tool call. It holds the envelope twice, as structured content and as one text block (ERR-ENVELOPE).
@@ -105,15 +149,18 @@ mod tests {
 
     use super::*;
 
-    fn call(arguments: &str) -> SplitMessage {
-        let body = format!(
-            r#"{{"jsonrpc":"2.0","id":7,"method":"tools/call","params":{{"name":"t","arguments":{arguments}}}}}"#
-        );
-        split(&body.into()).unwrap()
+    fn call(arguments: &str) -> Bytes {
+        format!(r#"{{"jsonrpc":"2.0","id":7,"method":"tools/call","params":{{"name":"t","arguments":{arguments}}}}}"#)
+            .into()
     }
 
-    fn sent(split: SplitMessage) -> String {
-        String::from_utf8(split.arguments.unwrap().to_vec()).unwrap()
+    fn read(body: &Bytes) -> ToolCall<'_> {
+        ToolCall::read(body).unwrap().unwrap()
+    }
+
+    /// The arguments that the tool gets.
+    fn sent(arguments: &str) -> String {
+        String::from_utf8(read(&call(arguments)).arguments().to_vec()).unwrap()
     }
 
     #[test]
@@ -125,16 +172,12 @@ mod tests {
             "[1]",
             "3",
         ] {
-            let split = call(arguments);
-            assert_eq!(
-                split.message,
-                br#"{"jsonrpc":"2.0","id":7,"method":"tools/call","params":{"name":"t","arguments":{}}}"#[..]
-            );
-            assert_eq!(sent(split), arguments);
+            assert_eq!(read(&call(arguments)).without_arguments(), call("{}"));
+            assert_eq!(sent(arguments), arguments);
         }
         for none in ["null", "{}"] {
-            assert_eq!(call(none), call("{}"));
-            assert_eq!(sent(call(none)), "{}");
+            assert_eq!(read(&call(none)).without_arguments(), call("{}"));
+            assert_eq!(sent(none), "{}");
         }
     }
 
@@ -144,7 +187,7 @@ mod tests {
         for arguments in
             [r#"{"a":1,"a":2}"#, r#"{"a":{"b":1,"\u0062":2}}"#, r#"{"a":"\ud800"}"#, r#"{"a":1e99999}"#, &deep]
         {
-            assert_eq!(sent(call(arguments)), arguments);
+            assert_eq!(sent(arguments), arguments);
         }
         for (body, code, id) in [
             (&b"not json"[..], -32700, None),
@@ -162,19 +205,19 @@ mod tests {
             (br#"{"id":3,"method":"tools/call","params":[]}"#, -32602, Some(RequestId::Number(3))),
             (br#"{"id":3,"method":"tools/call"}"#, -32602, Some(RequestId::Number(3))),
         ] {
-            let refused = split(&Bytes::from_static(body)).unwrap_err();
+            let refused = ToolCall::read(&Bytes::from_static(body)).unwrap_err();
             assert_eq!((refused.error.code.0, refused.id), (code, id), "{}", String::from_utf8_lossy(body));
         }
     }
 
     #[test]
-    fn other_messages_pass_unchanged() {
+    fn other_messages_are_no_calls() {
         for body in [
             r#"{"jsonrpc":"2.0","id":1,"method":"tools/list","params":{"arguments":{"a":1}}}"#,
             r#"{"jsonrpc":"2.0","method":"notifications/initialized"}"#,
             r#"{"jsonrpc":"2.0","id":1,"result":{}}"#,
         ] {
-            assert_eq!(split(&body.into()).unwrap(), SplitMessage { message: body.into(), arguments: None });
+            assert!(ToolCall::read(&body.into()).unwrap().is_none(), "{body}");
         }
     }
 
@@ -189,8 +232,8 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn any_bytes_are_split_or_refused(body: Vec<u8>) {
-            drop(split(&body.into()));
+        fn any_bytes_are_read_or_refused(body: Vec<u8>) {
+            drop(ToolCall::read(&body.into()));
         }
 
         #[test]
@@ -198,7 +241,7 @@ mod tests {
             let mut arguments = Object::new();
             arguments.set(key, text);
             let arguments = Value::Object(arguments).to_string();
-            proptest::prop_assert_eq!(sent(call(&arguments)), arguments.clone());
+            proptest::prop_assert_eq!(sent(&arguments), arguments.clone());
             let response = tool_result(&RequestId::Number(1), false, &arguments);
             let response: serde_json::Value = serde_json::from_slice(&response).unwrap();
             proptest::prop_assert_eq!(response["result"]["content"][0]["text"].as_str(), Some(arguments.as_str()));

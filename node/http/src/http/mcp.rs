@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use axum::body::{Body, Bytes, to_bytes};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::header::{self, HeaderValue};
 use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
@@ -22,18 +22,24 @@ use tokio_util::task::TaskTracker;
 
 use super::accept::{McpCall, accepts_json, has_json_body};
 use super::body::{BodyReader, RequestBody};
-use super::call::{Arguments, Calls};
+use super::call::{Arguments, Calls, Sender};
 use super::cancel::RunningTakes;
+use super::json_rpc::ToolCall;
 use super::listen::{self, ListenRequest};
 use super::observe::{HttpRequestId, Metrics};
-use super::serve::Stopping;
 use super::tools::Tools;
-use super::{batch, json_rpc, transfer};
+use super::{batch, transfer};
 
 /// The SDK's text about a message that it cannot read is shorter.
 const ERROR_BYTES_MAX: usize = 64 << 10;
 
 pub type Sdk<H> = StreamableHttpService<H, NeverSessionManager>;
+
+enum Message {
+    Call(McpCall, Arguments),
+    /// Any other message, or a call that the SDK refuses, without its arguments.
+    Other(Bytes),
+}
 
 pub struct Mcp<H> {
     sdk: Sdk<H>,
@@ -48,13 +54,54 @@ impl<H: ServerHandler + Clone + Sync> Mcp<H> {
         metrics: Arc<Metrics>,
         tracker: TaskTracker,
         bodies: Arc<BodyReader>,
-    ) -> Arc<Self> {
+    ) -> Self {
         let sdk = sdk(handler, bodies.bytes_max);
-        Arc::new(Self { sdk, calls: Calls { tools, metrics, tracker, bodies }, takes: RunningTakes::default() })
+        Self { sdk, calls: Calls { tools, metrics, tracker, bodies }, takes: RunningTakes::default() }
     }
 
-    /// Reads a message, and the arguments if it is a tool call.
-    async fn read(&self, parts: &Parts, body: Body, caller: &Caller) -> Result<(Bytes, Option<Arguments>), Response> {
+    /// Handles all methods on `/mcp`. Without sessions the SDK answers 405 to everything but POST.
+    pub async fn handle(&self, request: Request, mut sender: Sender, request_id: &HttpRequestId) -> Response {
+        if request.method() != Method::POST {
+            return Box::pin(self.sdk.handle(request)).await.map(Body::new);
+        }
+        let start = Instant::now();
+        let (parts, body) = request.into_parts();
+        let (call, arguments) = match self.read(&parts, body, &sender.caller).await {
+            Ok(Message::Call(call, arguments)) => (call, arguments),
+            Ok(Message::Other(message)) => return Box::pin(self.answer_other(parts, message, sender)).await,
+            Err(response) => return response,
+        };
+        let _take = std::ptr::eq(call.tool, ToolId::Take.tool()).then(|| {
+            // A cancelled take ends as it does when the server stops.
+            sender.stopping = sender.stopping.child_token();
+            self.takes.add(&sender.caller, &call.id, sender.stopping.clone())
+        });
+        self.calls.answer(call, arguments, &sender, request_id, start).await
+    }
+
+    async fn answer_other(&self, mut parts: Parts, message: Bytes, sender: Sender) -> Response {
+        let Sender { caller, stopping, .. } = sender;
+        self.takes.cancel(&caller, &message);
+        if let Some(listen) = ListenRequest::accept(&parts.headers, &message) {
+            return match self.calls.tools.subscribe(&caller, listen.uris).await {
+                Ok(subscription) => listen::response(subscription, listen.id, stopping),
+                Err(refusal) => {
+                    let error = ErrorData::internal_error(refusal.message, None);
+                    refuse(StatusCode::SERVICE_UNAVAILABLE, JsonRpcError::new(Some(listen.id), error))
+                }
+            };
+        }
+        parts.extensions.insert(Arc::clone(&caller));
+        let (head, body) = forward(&self.sdk, parts, message).await.into_parts();
+        // `json_response` makes all bodies finite. The largest is a list of all tools.
+        let text = to_bytes(body, usize::MAX).await.unwrap_or_default();
+        match transfer::text(text.into(), &self.calls.bodies, &caller) {
+            Some(body) => Response::from_parts(head, body),
+            None => StatusCode::SERVICE_UNAVAILABLE.into_response(),
+        }
+    }
+
+    async fn read(&self, parts: &Parts, body: Body, caller: &Caller) -> Result<Message, Response> {
         let too_large = || {
             let text = format!("a request may have at most {} bytes", self.calls.bodies.bytes_max);
             refuse(StatusCode::PAYLOAD_TOO_LARGE, JsonRpcError::new(None, ErrorData::invalid_request(text, None)))
@@ -64,17 +111,25 @@ impl<H: ServerHandler + Clone + Sync> Mcp<H> {
                 let unanswered: batch::BatchRequest = (parts.clone(), body);
                 Err((StatusCode::BAD_REQUEST, Extension(unanswered)).into_response())
             }
-            Ok(RequestBody::Complete(body, permit)) => {
-                let split = json_rpc::split(&body).map_err(|error| refuse(StatusCode::BAD_REQUEST, *error))?;
-                Ok((split.message, split.arguments.map(|arguments| Arguments::Complete(arguments, permit))))
-            }
+            Ok(RequestBody::Complete(body, permit)) => match ToolCall::read(&body) {
+                Ok(Some(call)) => Ok(self.accept(parts, &call, Arguments::Complete(call.arguments(), permit))),
+                Ok(None) => Ok(Message::Other(body.clone())),
+                Err(error) => Err(refuse(StatusCode::BAD_REQUEST, *error)),
+            },
             // Tool calls have their own answer for this (JSON-LIMITS, UPLOAD-LIMIT).
-            Ok(RequestBody::WithoutArguments(message)) => match json_rpc::split(&message) {
-                Ok(split) if split.arguments.is_some() => Ok((split.message, Some(Arguments::TooLarge))),
-                Ok(_) | Err(_) => Err(too_large()),
+            Ok(RequestBody::WithoutArguments(message)) => match ToolCall::read(&message) {
+                Ok(Some(call)) => Ok(self.accept(parts, &call, Arguments::TooLarge)),
+                Ok(None) | Err(_) => Err(too_large()),
             },
             Ok(RequestBody::TooLarge) => Err(too_large()),
             Err(status) => Err(status.into_response()),
+        }
+    }
+
+    fn accept(&self, parts: &Parts, call: &ToolCall<'_>, arguments: Arguments) -> Message {
+        match McpCall::accept(&parts.headers, call, self.calls.tools.tools()) {
+            Some(accepted) => Message::Call(accepted, arguments),
+            None => Message::Other(call.without_arguments()),
         }
     }
 }
@@ -105,53 +160,6 @@ pub async fn forward<H: ServerHandler>(sdk: &Sdk<H>, mut parts: Parts, message: 
         return refuse(StatusCode::BAD_REQUEST, JsonRpcError::new(None, error));
     }
     response
-}
-
-/// Handles all methods on `/mcp`. Without sessions the SDK answers 405 to everything but POST.
-pub async fn handle<H: ServerHandler + Clone + Sync>(
-    State(mcp): State<Arc<Mcp<H>>>,
-    Extension(caller): Extension<Arc<Caller>>,
-    Extension(request_id): Extension<HttpRequestId>,
-    request: Request,
-) -> Response {
-    if request.method() != Method::POST {
-        return mcp.sdk.handle(request).await.map(Body::new);
-    }
-    let start = Instant::now();
-    let (mut parts, body) = request.into_parts();
-    let (message, arguments) = match mcp.read(&parts, body, &caller).await {
-        Ok(read) => read,
-        Err(response) => return response,
-    };
-    if let Some(arguments) = arguments
-        && let Some(call) = McpCall::accept(&parts.headers, &message, mcp.calls.tools.tools())
-    {
-        let _take = std::ptr::eq(call.tool, ToolId::Take.tool()).then(|| {
-            // A cancelled take ends as it does when the server stops.
-            let token = parts.extensions.get::<Stopping>().cloned().unwrap_or_default().0.child_token();
-            parts.extensions.insert(Stopping(token.clone()));
-            mcp.takes.add(&caller, &call.id, token)
-        });
-        return mcp.calls.answer(call, arguments, caller, (&request_id, &parts.extensions), start).await;
-    }
-    mcp.takes.cancel(&caller, &message);
-    if let Some(listen) = ListenRequest::accept(&parts.headers, &message) {
-        let stopping = parts.extensions.get::<Stopping>().cloned().unwrap_or_default();
-        return match mcp.calls.tools.subscribe(&caller, listen.uris).await {
-            Ok(subscription) => listen::response(subscription, listen.id, stopping.0),
-            Err(refusal) => {
-                let error = ErrorData::internal_error(refusal.message, None);
-                refuse(StatusCode::SERVICE_UNAVAILABLE, JsonRpcError::new(Some(listen.id), error))
-            }
-        };
-    }
-    let (head, body) = forward(&mcp.sdk, parts, message).await.into_parts();
-    // `json_response` makes all bodies finite. The largest is a list of all tools.
-    let text = to_bytes(body, usize::MAX).await.unwrap_or_default();
-    match transfer::text(text.into(), &mcp.calls.bodies, &caller) {
-        Some(body) => Response::from_parts(head, body),
-        None => StatusCode::SERVICE_UNAVAILABLE.into_response(),
-    }
 }
 
 fn refuse(status: StatusCode, error: JsonRpcError) -> Response {

@@ -19,7 +19,7 @@ const BODIES_BYTES_MAX: usize = 128 << 20;
 /// Limit of the larger arguments of all running calls together, by weight.
 const CALLS_BYTES_MAX: usize = 8 << 20;
 /// Limit of all running calls together, by number. Usually there are far fewer: most take milliseconds.
-const CALLS_MAX: u32 = 1024;
+pub const CALLS_MAX: u32 = 1024;
 /// Limit of all responses together that clients have not received yet.
 const RESPONSES_BYTES_MAX: usize = 128 << 20;
 const BODY_WAIT: Duration = Duration::from_mins(1);

@@ -7,7 +7,7 @@ pub mod bearer;
 pub mod body;
 mod call;
 mod cancel;
-
+pub mod endpoint;
 pub mod files;
 pub mod guard;
 mod handler;
@@ -34,8 +34,8 @@ pub use quorate_env::limit_metrics;
 
 use std::sync::Arc;
 
-use axum::middleware::{from_fn, from_fn_with_state};
-use axum::routing::{any, get};
+use axum::middleware::from_fn_with_state;
+use axum::routing::get;
 use axum::{Extension, Router};
 use quorate_env::live::Live;
 use rmcp::ServerHandler;
@@ -45,13 +45,14 @@ use crate::auth::Authenticator;
 
 use bearer::BearerAuth;
 use body::BodyReader;
+use endpoint::Endpoint;
 use files::Files;
 use guard::Guard;
 use handler::Handler;
 use mcp::Mcp;
 use observe::Metrics;
 use rate_limit::RateLimit;
-use serve::ConnectionLimits;
+use serve::{ConnectionLimits, Routes};
 use tools::Tools;
 
 /// Size of a request with an upload beside the uploaded bytes.
@@ -73,19 +74,21 @@ pub struct PublicListenerParts {
     pub rest: Router,
     /// The routes that authenticate their callers themselves: the pages (`quorate-web`) and [`hooks`].
     pub pages: Router,
+    /// The routes from [`health`], which pass no guard and are not counted.
+    pub probes: Router,
     pub metrics: Arc<Metrics>,
     /// Tracks running calls. [`serve::serve`] must get the same tracker.
     pub tracker: TaskTracker,
 }
 
 /// The public routes: `/mcp`, `/api/v1`, `/files/{id}`, the metadata of RFC 9728, and the pages.
-pub fn public(public: PublicListenerParts) -> Router {
+pub fn public(public: PublicListenerParts) -> Routes {
     let handler = Handler::new(Arc::clone(&public.tools));
     public_with(public, handler)
 }
 
-/// Builds the public router with a custom handler for all messages but tool calls.
-fn public_with<H: ServerHandler + Clone + Sync>(public: PublicListenerParts, handler: H) -> Router {
+/// Builds the public routes with a custom handler for all messages but tool calls.
+fn public_with<H: ServerHandler + Clone + Sync>(public: PublicListenerParts, handler: H) -> Routes {
     let PublicListenerParts { tools, authenticator, public_url, guard, rate_limit, pages, metrics, tracker, .. } =
         public;
     let (upload_bytes_max, stall_timeout) = (public.upload_bytes_max, public.limits.stall_timeout);
@@ -107,22 +110,20 @@ fn public_with<H: ServerHandler + Clone + Sync>(public: PublicListenerParts, han
     let auth = Arc::new(auth);
 
     let rest = public.rest.layer(Extension(mcp.calls.clone()));
+    let rest = rest.route_layer(from_fn_with_state(Arc::clone(&auth), bearer::layer));
     let openapi = rest::openapi(&auth.public_url);
-    let mcp = Router::new()
-        .route("/mcp", any(mcp::handle::<H>))
-        .route("/mcp/", any(mcp::handle::<H>))
-        .with_state(mcp)
-        .merge(rest)
-        .route_layer((from_fn(batch::answer), from_fn_with_state(Arc::clone(&auth), bearer::check)));
+    let endpoint = Endpoint { guard: guard.clone(), auth: Arc::clone(&auth), mcp };
     let metadata = get(move |uri: axum::http::Uri| std::future::ready(auth.metadata(&uri)));
-    Router::new()
+    let others = Router::new()
         .route("/files/{id}", get(files::get))
         .with_state(Arc::new(Files { tools, stall_timeout }))
         .route("/.well-known/oauth-protected-resource", metadata.clone())
         .route("/.well-known/oauth-protected-resource/mcp", metadata.clone())
         .route("/.well-known/oauth-protected-resource/mcp/", metadata)
-        .merge(mcp)
+        .merge(rest)
         .merge(openapi)
         .merge(pages)
-        .layer((from_fn_with_state(metrics, observe::observe), from_fn_with_state(guard, guard::check)))
+        .layer((from_fn_with_state(metrics, observe::layer), from_fn_with_state(guard, guard::layer)))
+        .merge(public.probes);
+    endpoint.before(others.into())
 }

@@ -1,8 +1,10 @@
 //! Metrics, request ids, and log lines of requests.
 
+use std::borrow::Cow;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use axum::body::Bytes;
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::StatusCode;
 use axum::http::header::{self, HeaderName, HeaderValue};
@@ -21,6 +23,8 @@ use quorate_env::trace::continue_trace;
 use quorate_service::api::ToolId;
 use tracing::field::Empty;
 use tracing::{Instrument, Span};
+use uuid::Uuid;
+use uuid::fmt::Hyphenated;
 
 use super::limit_metrics::LimitMetrics;
 use crate::auth::AuthError;
@@ -56,7 +60,7 @@ type Labels<const N: usize> = [(&'static str, &'static str); N];
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct RequestLabels {
-    route: String,
+    route: Cow<'static, str>,
     status: u16,
 }
 
@@ -161,9 +165,29 @@ impl MetricsRegistry for Metrics {
     }
 }
 
-/// The id of an HTTP request, in its extensions, its log lines and `X-Request-Id`.
-#[derive(Clone, Debug)]
-pub struct HttpRequestId(pub Arc<str>);
+/// The id of an HTTP request, in its log lines and in `X-Request-Id`.
+#[derive(Clone)]
+pub struct HttpRequestId(HeaderValue);
+
+impl HttpRequestId {
+    /// The client's own id if it is short and plain, else a new one.
+    pub(super) fn of(request: &Request) -> Self {
+        let is_plain = |id: &&HeaderValue| {
+            (1..=REQUEST_ID_BYTES_MAX).contains(&id.len())
+                && id.as_bytes().iter().all(|b| b.is_ascii_alphanumeric() || b"-_.:".contains(b))
+        };
+        if let Some(sent) = request.headers().get(&REQUEST_ID).filter(is_plain) {
+            return Self(sent.clone());
+        }
+        let mut text = [0; Hyphenated::LENGTH];
+        Uuid::new_v4().hyphenated().encode_lower(&mut text);
+        Self(HeaderValue::from_maybe_shared(Bytes::from_owner(text)).expect("a UUID is a valid header value"))
+    }
+
+    pub fn as_str(&self) -> &str {
+        self.0.to_str().unwrap_or_default()
+    }
+}
 
 /// Tells the log about a tool call. In the extensions of the response.
 #[derive(Clone, Copy, Debug)]
@@ -193,33 +217,36 @@ fn trace_span(request: &Request, route: &str) -> Span {
     span
 }
 
+/// [`observe`] as a layer of a router.
+pub async fn layer(State(metrics): State<Arc<Metrics>>, request: Request, next: Next) -> Response {
+    let route = request.extensions().get::<MatchedPath>().map_or("none", MatchedPath::as_str).to_owned();
+    observe(&metrics, route.into(), request, |request, _| next.run(request)).await
+}
+
 /// Gives each request an id and a span, counts it, and logs it: failures as warnings, slow requests as info. Tells clients that have
 /// to try again when to do so.
-pub async fn observe(State(metrics): State<Arc<Metrics>>, mut request: Request, next: Next) -> Response {
+pub async fn observe<F: Future<Output = Response>>(
+    metrics: &Metrics,
+    route: Cow<'static, str>,
+    request: Request,
+    next: impl FnOnce(Request, HttpRequestId) -> F,
+) -> Response {
     let start = Instant::now();
-    let id = request_id(&request);
-    request.extensions_mut().insert(HttpRequestId(Arc::clone(&id)));
-    let route = request.extensions().get::<MatchedPath>().map_or("none", MatchedPath::as_str).to_owned();
-    let span = tracing::info_span!("request", id = &*id, method = %request.method(), route);
+    let id = HttpRequestId::of(&request);
+    let span = tracing::info_span!("request", id = id.as_str(), method = %request.method(), route = &*route);
     let trace_span = trace_span(&request, &route);
-    async move {
-        let mut response = next.run(request).instrument(trace_span.clone()).await;
-        log_response(&response, start.elapsed());
-        trace_span.record("http.response.status_code", response.status().as_u16());
-        if let Some(call) = response.extensions().get::<ToolOutcome>() {
-            trace_span.record("tool", call.tool).record("outcome", call.outcome);
-        }
-        metrics.requests.get_or_create(&RequestLabels { route, status: response.status().as_u16() }).inc();
-        if matches!(response.status(), StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
-            response.headers_mut().entry(header::RETRY_AFTER).or_insert(RETRY_AFTER_S);
-        }
-        if let Ok(id) = HeaderValue::from_str(&id) {
-            response.headers_mut().insert(REQUEST_ID.clone(), id);
-        }
-        response
+    let mut response = next(request, id.clone()).instrument(trace_span.clone()).instrument(span.clone()).await;
+    span.in_scope(|| log_response(&response, start.elapsed()));
+    trace_span.record("http.response.status_code", response.status().as_u16());
+    if let Some(call) = response.extensions().get::<ToolOutcome>() {
+        trace_span.record("tool", call.tool).record("outcome", call.outcome);
     }
-    .instrument(span)
-    .await
+    metrics.requests.get_or_create(&RequestLabels { route, status: response.status().as_u16() }).inc();
+    if matches!(response.status(), StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
+        response.headers_mut().entry(header::RETRY_AFTER).or_insert(RETRY_AFTER_S);
+    }
+    response.headers_mut().insert(REQUEST_ID.clone(), id.0);
+    response
 }
 
 fn log_response(response: &Response, duration: Duration) {
@@ -233,15 +260,4 @@ fn log_response(response: &Response, duration: Duration) {
     } else {
         tracing::debug!(status, tool, outcome, took_ms, "request");
     }
-}
-
-/// The client's own id if it is short and plain, else a new one.
-fn request_id(request: &Request) -> Arc<str> {
-    let is_plain = |id: &&str| {
-        !id.is_empty()
-            && id.len() <= REQUEST_ID_BYTES_MAX
-            && id.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_.:".contains(&b))
-    };
-    let sent = request.headers().get(&REQUEST_ID).and_then(|id| id.to_str().ok()).filter(is_plain);
-    sent.map_or_else(|| uuid::Uuid::new_v4().to_string().into(), Into::into)
 }

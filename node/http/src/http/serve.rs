@@ -1,4 +1,4 @@
-//! Serves a router on a listener, and stops without dropping running requests.
+//! Serves routes on a listener, and stops without dropping running requests.
 
 use std::convert::Infallible;
 use std::net::IpAddr;
@@ -12,6 +12,8 @@ use axum::body::{Body, Bytes, HttpBody};
 use axum::extract::{ConnectInfo, Request};
 use axum::http::header::CONNECTION;
 use axum::http::{HeaderMap, HeaderValue, Version};
+use axum::response::{IntoResponse as _, Response};
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use hyper::body::{Frame, Incoming, SizeHint};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -63,37 +65,74 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// connection at once, a request that is on its way would be lost.
 const LAST_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Cancelled when the server stops. In the extensions of each request.
+/// Cancelled when the server stops. In the extensions of each request to a router.
 #[derive(Clone, Debug, Default)]
 pub struct Stopping(pub CancellationToken);
+
+/// The other end of a request's connection.
+#[derive(Clone)]
+pub struct Peer {
+    pub address: IpAddr,
+    /// Cancelled when the server stops.
+    pub stopping: CancellationToken,
+}
+
+/// Answers the requests of a listener.
+pub struct Routes(Box<dyn Fn(Request, Peer) -> BoxFuture<'static, Response> + Send + Sync>);
+
+impl Routes {
+    pub fn new(respond: impl Fn(Request, Peer) -> BoxFuture<'static, Response> + Send + Sync + 'static) -> Self {
+        Self(Box::new(respond))
+    }
+
+    pub fn respond(&self, request: Request, peer: Peer) -> BoxFuture<'static, Response> {
+        (self.0)(request, peer)
+    }
+}
+
+/// The handlers of a router find the peer in the extensions [`ConnectInfo`] and [`Stopping`].
+impl From<Router> for Routes {
+    fn from(router: Router) -> Self {
+        // Otherwise each request builds the layers of its route.
+        let router: Router = router.with_state(());
+        Self::new(move |mut request, peer| {
+            request.extensions_mut().insert(ConnectInfo(peer.address));
+            request.extensions_mut().insert(Stopping(peer.stopping));
+            let response = router.clone().oneshot(request);
+            async move { response.await.into_response() }.boxed()
+        })
+    }
+}
 
 pub struct Listener {
     pub tcp: TcpListener,
     /// The TLS settings, or `None` for plain HTTP. A change applies to new connections.
     pub tls: Live<Option<ListenerTls>>,
+    /// Once this is cancelled, responses ask clients to close their connections.
+    pub closing: CancellationToken,
 }
 
 impl Listener {
     pub fn plain(tcp: TcpListener) -> Self {
-        Self { tcp, tls: Live::fixed(None) }
+        Self { tcp, tls: Live::fixed(None), closing: CancellationToken::new() }
     }
 }
 
 /// Serves until `stop` resolves. Then accepts no more connections, and waits for running requests and the tasks of `tracker`.
 pub fn serve(
     listener: Listener,
-    router: Router,
+    routes: impl Into<Routes>,
     limits: ConnectionLimits,
     metrics: Arc<Metrics>,
     tracker: TaskTracker,
     stop: BoxFuture<'static, ()>,
 ) -> BoxFuture<'static, ()> {
-    Box::pin(accept_connections(listener, router, limits, metrics, tracker, stop))
+    Box::pin(accept_connections(listener, Arc::new(routes.into()), limits, metrics, tracker, stop))
 }
 
 async fn accept_connections(
     listener: Listener,
-    router: Router,
+    routes: Arc<Routes>,
     limits: ConnectionLimits,
     metrics: Arc<Metrics>,
     tracker: TaskTracker,
@@ -102,8 +141,7 @@ async fn accept_connections(
     let connections = Connections::new(limits.connections_max, metrics.evicted_connections.clone());
     metrics.limits.add(connections.usage(limits.name));
     let builder = Arc::new(builder());
-    // Otherwise each request builds the layers of its route.
-    let router = router.with_state(());
+    let closing = listener.closing.child_token();
     let stopping = CancellationToken::new();
     loop {
         let accepted = tokio::select! {
@@ -112,12 +150,14 @@ async fn accept_connections(
         };
         let Some((stream, client)) = accepted else { continue };
         let Some(connection) = connections.open(client) else { continue };
-        let (router, activity) = (router.clone(), Arc::clone(&connection.activity));
-        let is_stopping = stopping.clone();
-        let service = tower::service_fn(move |mut request: Request<Incoming>| {
-            request.extensions_mut().insert(ConnectInfo(client));
-            request.extensions_mut().insert(Stopping(is_stopping.clone()));
-            respond(router.clone(), Arc::clone(&activity), is_stopping.clone(), request)
+        let (routes, activity, closing) =
+            (Arc::clone(&routes), Arc::clone(&connection.activity), closing.child_token());
+        // Each use of a token takes its lock, so connections do not share one.
+        let peer = Peer { address: client, stopping: stopping.child_token() };
+        let service = tower::service_fn(move |request: Request<Incoming>| {
+            let version = request.version();
+            let response = routes.respond(request.map(Body::new), peer.clone());
+            respond(response, version, Arc::clone(&activity), closing.clone())
         });
         let (builder, tls) = (Arc::clone(&builder), listener.tls.get());
         let (open, stopping) = (metrics.connections.clone(), stopping.clone());
@@ -135,6 +175,7 @@ async fn accept_connections(
         });
     }
     drop(listener);
+    closing.cancel();
     stopping.cancel();
     tracker.close();
     if tokio::time::timeout(limits.stop_timeout, tracker.wait()).await.is_err() {
@@ -220,14 +261,14 @@ where
 }
 
 async fn respond(
-    router: Router,
+    response: BoxFuture<'static, Response>,
+    version: Version,
     activity: Arc<Activity>,
-    stopping: CancellationToken,
-    request: Request<Incoming>,
-) -> Result<axum::http::Response<ActiveBody>, Infallible> {
-    let (running, version) = (activity.request(), request.version());
-    let mut response = router.oneshot(request.map(Body::new)).await?;
-    if stopping.is_cancelled() {
+    closing: CancellationToken,
+) -> Result<Response<ActiveBody>, Infallible> {
+    let running = activity.request();
+    let mut response = response.await;
+    if closing.is_cancelled() {
         close_connection(response.headers_mut(), version);
     }
     drop(running);

@@ -102,6 +102,7 @@ pub(super) async fn served(site: &Site) -> BTreeSet<String> {
             routes.extend(methods.map(|(method, _)| route(&method.to_uppercase(), path)));
         }
     }
+    routes.extend(quorate_http::http::endpoint::PATHS.map(|path| route("GET", path)));
     for folder in ["web/src", "http/src"] {
         add_routes(&Path::new(NODE).join(folder), &mut routes);
     }

@@ -9,7 +9,7 @@ use agentprocess::truncate_for_issue;
 use axum::body::{Body, Bytes};
 use axum::extract::{FromRequestParts, Path, Query};
 use axum::http::request::Parts;
-use axum::http::{Extensions, HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -19,9 +19,10 @@ use quorate_service::api::{Api, ToolId};
 
 use super::failure::Failure;
 use crate::http::body::RequestBody;
-use crate::http::call::{Calls, UNREAD_RESPONSES};
+use crate::http::call::{Calls, Sender, UNREAD_RESPONSES};
 use crate::http::memory_budget::MemoryPermit;
 use crate::http::observe::ToolOutcome;
+use crate::http::serve::Stopping;
 use crate::http::transfer;
 
 /// Maximum length of an idempotency key, as for the `requestId` of a tool.
@@ -32,10 +33,9 @@ type Work = Box<dyn FnOnce(Bytes) -> BoxFuture<'static, Option<Envelope>> + Send
 
 pub(super) struct Client {
     pub(super) api: Arc<Api>,
-    pub(super) caller: Arc<Caller>,
+    pub(super) sender: Sender,
     pub(super) headers: HeaderMap,
     calls: Calls,
-    extensions: Extensions,
     path: BTreeMap<String, String>,
     query: Vec<(String, String)>,
     /// The memory of the body. The last call for the request keeps it until it ends.
@@ -49,12 +49,16 @@ impl FromRequestParts<Arc<Api>> for Client {
         let unreadable = || Failure::issue("URL: percent-encode its parts as UTF-8");
         let Path(path) = Path::from_request_parts(parts, api).await.map_err(|_| unreadable())?;
         let Query(query) = Query::try_from_uri(&parts.uri).map_err(|_| unreadable())?;
+        let sender = Sender {
+            caller: parts.extensions.remove().ok_or_else(Failure::internal)?,
+            key: parts.extensions.remove(),
+            stopping: parts.extensions.remove::<Stopping>().unwrap_or_default().0,
+        };
         Ok(Self {
             api: Arc::clone(api),
-            caller: parts.extensions.remove().ok_or_else(Failure::internal)?,
+            sender,
             calls: parts.extensions.remove().ok_or_else(Failure::internal)?,
             headers: std::mem::take(&mut parts.headers),
-            extensions: std::mem::take(&mut parts.extensions),
             path,
             query,
             body_permit: None,
@@ -100,7 +104,7 @@ impl Client {
     pub(super) async fn read(&mut self, body: Body, tool: ToolId) -> Result<Bytes, Failure> {
         let start = Instant::now();
         refuse_encoded(&self.headers)?;
-        match self.calls.bodies.read(body, &self.caller).await {
+        match self.calls.bodies.read(body, &self.sender.caller).await {
             Ok(RequestBody::Complete(bytes, permit)) => {
                 self.body_permit = permit;
                 Ok(bytes)
@@ -140,7 +144,7 @@ impl Client {
         work: impl FnOnce(Arc<Api>, Arc<Caller>, Bytes) -> F + Send + 'static,
     ) -> Result<Response, Failure> {
         let api = Arc::clone(&self.api);
-        let caller = Arc::clone(&self.caller);
+        let caller = Arc::clone(&self.sender.caller);
         let work: Work = Box::new(move |body| {
             work(api, caller, body).map(|answer| Some(answer.unwrap_or_else(|refusal| refused(&refusal)))).boxed()
         });
@@ -157,7 +161,8 @@ impl Client {
         let permit = self.body_permit.take();
         let answer = self.run(tool, arguments, permit, work).await?;
         let text = format!("{}\n", answer.data()).into_bytes();
-        let body = transfer::text(text, &self.calls.bodies, &self.caller).ok_or_else(|| retry(UNREAD_RESPONSES))?;
+        let body =
+            transfer::text(text, &self.calls.bodies, &self.sender.caller).ok_or_else(|| retry(UNREAD_RESPONSES))?;
         let headers = [(header::CONTENT_TYPE, "application/json"), (header::CACHE_CONTROL, "no-store")];
         let mut response = (status, headers, body).into_response();
         response.extensions_mut().insert(ToolOutcome { tool: tool.tool().name, outcome: answer.code() });
@@ -175,8 +180,8 @@ impl Client {
         let tool = tool.tool();
         let (start, mut waited) = (Instant::now(), Duration::ZERO);
         let answer = match work {
-            Some(work) => self.calls.run(tool, &self.caller, arguments, permit, work).await,
-            None => self.calls.call(tool, (&self.caller, &self.extensions), (arguments, permit), &mut waited).await,
+            Some(work) => self.calls.run(tool, &self.sender.caller, arguments, permit, work).await,
+            None => self.calls.call(tool, &self.sender, (arguments, permit), &mut waited).await,
         };
         let outcome = answer.as_ref().map_or("internal", Envelope::code);
         self.calls.metrics.count_tool_call(tool.name, outcome, start.elapsed().saturating_sub(waited));

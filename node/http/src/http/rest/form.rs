@@ -103,7 +103,7 @@ pub(super) async fn inputs(
     let mut parts = parts(&client.headers, body).await?;
     let text_bytes = |part: &Part| part.name.len() + part.file_name.as_ref().map_or(part.content.len(), String::len);
     client.check_length(parts.iter().map(text_bytes).sum())?;
-    let fields = client.api.start_fields(&client.caller.org, &client.path("process"), version).await?;
+    let fields = client.api.start_fields(&client.sender.caller.org, &client.path("process"), version).await?;
     parts.retain(|part| !part.is_left_out(&fields));
     check(&parts, &fields)?;
     let mut members = Vec::new();
@@ -136,7 +136,7 @@ fn check(parts: &[Part], fields: &StartFields) -> Result<(), Failure> {
 /// Returns the id of the file as JSON.
 async fn upload(client: &Client, request: &str, input: &str, file: &Upload<'_>) -> Result<String, Failure> {
     // A refused start leaves its id free, also for other callers.
-    let arguments = file.arguments(&file.request_id(&format!("{request}\n{}", client.caller.id)));
+    let arguments = file.arguments(&file.request_id(&format!("{request}\n{}", client.sender.caller.id)));
     let stored = client.call(ToolId::Upload, arguments).await.map_err(|mut failure| {
         for issue in &mut failure.error.issues {
             *issue = format!("inputs.{input}: {}", issue.trim_start_matches("file: "));

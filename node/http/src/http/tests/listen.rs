@@ -89,6 +89,20 @@ async fn a_lost_client_leaves_nothing() {
 }
 
 #[tokio::test]
+async fn a_subscription_beyond_the_limit_is_told_the_limit() {
+    let server = Server::start().await;
+    let mut open = Vec::new();
+    for _ in 0..100 {
+        open.push(server.listen(&["work://ready"]).await.error_for_status().unwrap());
+    }
+    let refused = server.listen(&["work://ready"]).await;
+    assert_eq!(refused.status(), StatusCode::SERVICE_UNAVAILABLE);
+    let text = refused.text().await.unwrap();
+    assert!(text.contains("limit of 100 subscriptions") && text.contains("up to 64 resources"), "{text}");
+    drop(open);
+}
+
+#[tokio::test]
 async fn older_revisions_cannot_subscribe() {
     let server = Server::start().await;
     let listen = r#"{"jsonrpc":"2.0","id":1,"method":"subscriptions/listen","params":{"notifications":{}}}"#;

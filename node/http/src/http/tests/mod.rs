@@ -34,7 +34,7 @@ use tokio_util::task::TaskTracker;
 use super::guard::Guard;
 use super::observe::Metrics;
 use super::rate_limit::{FairSharing, RateLimit};
-use super::serve::{ConnectionLimits, Listener, serve};
+use super::serve::{ConnectionLimits, Listener, Routes, serve};
 use super::tools::Tools;
 use super::{PublicListenerParts, public};
 use crate::auth::Authenticator;
@@ -128,7 +128,7 @@ impl Tools for FakeTools {
     async fn subscribe(&self, caller: &Caller, uris: BTreeSet<String>) -> Result<Subscription, Refusal> {
         let known = uris.into_iter().filter(|uri| uri.starts_with("work://"));
         let resources = known.map(|uri| (uri, [TOPIC].into())).collect();
-        self.subscriptions.add(caller, resources).ok_or_else(|| Refusal::new(Code::Retry, "too many"))
+        self.subscriptions.add(caller, resources)
     }
 
     async fn file(self: Arc<Self>, id: &str, query: &str) -> Result<FileBody, FileError> {
@@ -172,7 +172,7 @@ impl Server {
         limits: ConnectionLimits,
         guard: Guard,
         upload_bytes_max: u64,
-        router: impl FnOnce(PublicListenerParts, &DevIssuer) -> Router,
+        router: impl FnOnce(PublicListenerParts, &DevIssuer) -> Routes,
     ) -> Self {
         let dir = std::env::temp_dir().join(format!("quorate-http-{}", uuid::Uuid::new_v4()));
         std::fs::create_dir(&dir).unwrap();
@@ -184,7 +184,7 @@ impl Server {
         auth.scopes = vec!["processes".to_owned(), "files".to_owned()];
         auth.issuers.push(IssuerConfig { issuer: "https://login.example.com/".to_owned(), ..auth.issuers[0].clone() });
         let parts = PublicListenerParts {
-            rest: Router::new(),
+            rest: Router::new().route("/api/v1/runs", axum::routing::get(async || "")),
             tools: Arc::clone(&tools) as _,
             authenticator: Live::fixed(Authenticator::new(&auth).unwrap()),
             public_url: PUBLIC_URL.to_owned(),
@@ -192,7 +192,8 @@ impl Server {
             upload_bytes_max,
             limits,
             rate_limit: Arc::new(RateLimit::new(ALWAYS_BUSY)),
-            pages: axum::Router::new(),
+            pages: Router::new(),
+            probes: Router::new(),
             metrics: Arc::clone(&metrics),
             tracker: tracker.clone(),
         };

@@ -1,18 +1,19 @@
 //! Compares our answers to tool calls with those of the SDK.
 
-use axum::Extension;
 use axum::body::{Body, to_bytes};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use rmcp::model::{CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, ErrorData};
 use rmcp::service::RequestContext;
 use rmcp::{RoleServer, ServerHandler};
 use serde_json::Value as Json;
+use tokio_util::sync::CancellationToken;
 
 use super::*;
 use crate::http::body::BodyReader;
+use crate::http::call::Sender;
 use crate::http::handler::Handler;
-use crate::http::json_rpc;
-use crate::http::mcp::{Mcp, Sdk, forward, handle, sdk};
+use crate::http::json_rpc::ToolCall;
+use crate::http::mcp::{Mcp, Sdk, forward, sdk};
 use crate::http::observe::HttpRequestId;
 
 const BODY_BYTES_MAX: usize = 1 << 20;
@@ -44,7 +45,7 @@ impl ServerHandler for SdkTool {
 
 struct Comparison {
     sdk: Sdk<SdkTool>,
-    ours: Arc<Mcp<Arc<Handler>>>,
+    ours: Mcp<Arc<Handler>>,
     caller: Arc<Caller>,
     /// Answered by the tool, and refused.
     counts: [usize; 2],
@@ -72,10 +73,11 @@ impl Comparison {
                 headers.iter().fold(request, |request, (name, value)| request.header(*name, value.as_bytes()));
             request.body(Body::from(body.to_owned())).unwrap()
         };
-        let message = json_rpc::split(&body.to_owned().into()).unwrap().message;
+        let message = ToolCall::read(&body.to_owned().into()).unwrap().unwrap().without_arguments();
         let expected = shape(forward(&self.sdk, request().into_parts().0, message).await).await;
-        let (state, caller) = (State(Arc::clone(&self.ours)), Extension(Arc::clone(&self.caller)));
-        let response = handle(state, caller, Extension(HttpRequestId("".into())), request()).await;
+        let sender = Sender { caller: Arc::clone(&self.caller), key: None, stopping: CancellationToken::new() };
+        let id = HttpRequestId::of(&request());
+        let response = self.ours.handle(request(), sender, &id).await;
         assert_eq!(shape(response).await, expected, "{headers:?} {body}");
         self.counts[usize::from(expected.2["result"].is_null())] += 1;
     }
@@ -164,6 +166,10 @@ async fn media_types_and_messages() {
         (r#""id":1"#, r#""id":[1]"#),
         (r#""id":1,"#, ""),
         (r#""2.0""#, r#""1.0""#),
+        (r#""2.0""#, r#""2\u002e0""#),
+        (r#""2.0""#, "2.0"),
+        (r#""tools/call""#, r#""tools\/call""#),
+        (r#""name":"who""#, r#""name":"wh\u006f""#),
         (r#""jsonrpc":"2.0","#, ""),
         (r#""id":1"#, r#""id":1,"more":{}"#),
         (r#""id":1"#, r#""id":1,"result":{}"#),
@@ -171,7 +177,10 @@ async fn media_types_and_messages() {
         (r#""arguments""#, r#""more":1,"arguments""#),
         (r#""arguments""#, r#""requestState":"x","arguments""#),
         (r#""arguments""#, r#""requestState":7,"arguments""#),
+        (r#""arguments""#, r#""requestState":null,"arguments""#),
         (r#""arguments""#, r#""inputResponses":7,"arguments""#),
+        (r#""arguments""#, r#""inputResponses":null,"arguments""#),
+        (r#""arguments""#, r#""inputResponses":{},"arguments""#),
         (r#""arguments":{}"#, r#""arguments":[{"a":1}]"#),
         (r#""_meta":"#, r#""_meta":7,"x":"#),
     ] {

@@ -121,7 +121,6 @@ impl Api {
                 Some(_) => {}
             }
         }
-        let added = self.subscriptions.add_with_lists(caller, resources, lists);
-        added.ok_or_else(|| retry("you have too many subscriptions on this node"))
+        self.subscriptions.add_with_lists(caller, resources, lists)
     }
 }

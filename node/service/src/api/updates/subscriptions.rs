@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use quorate_proto::{Caller, WorkKey};
+use quorate_proto::{Caller, Code, Refusal, WorkKey};
 use quorate_statemachine::shard::topics::Topic;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -113,8 +113,12 @@ impl Subscriber {
 }
 
 impl Subscriptions {
-    /// Each resource has a URI and its topics. Returns `None` if the caller has too many subscriptions.
-    pub fn add(self: &Arc<Self>, caller: &Caller, resources: Vec<(String, BTreeSet<Topic>)>) -> Option<Subscription> {
+    /// Each resource has a URI and its topics. Fails if the caller has too many subscriptions.
+    pub fn add(
+        self: &Arc<Self>,
+        caller: &Caller,
+        resources: Vec<(String, BTreeSet<Topic>)>,
+    ) -> Result<Subscription, Refusal> {
         self.add_with_lists(caller, resources, BTreeMap::new())
     }
 
@@ -124,7 +128,7 @@ impl Subscriptions {
         caller: &Caller,
         resources: Vec<(String, BTreeSet<Topic>)>,
         mut lists: BTreeMap<Topic, WorkList>,
-    ) -> Option<Subscription> {
+    ) -> Result<Subscription, Refusal> {
         let caller = (caller.org.clone(), caller.id.clone());
         let (subscriber, mut topics) = (Arc::new(Subscriber::default()), BTreeMap::<Topic, u64>::new());
         for (bit, (_, own)) in resources.iter().enumerate().take(RESOURCES_MAX) {
@@ -135,7 +139,11 @@ impl Subscriptions {
         let mut table = self.table();
         let count = table.callers.entry(caller.clone()).or_default();
         if *count >= SUBSCRIPTIONS_MAX {
-            return None;
+            let message = format!(
+                "you have reached the limit of {SUBSCRIPTIONS_MAX} subscriptions on this node, which includes waiting calls \
+                 and open pages; end one of them, or name up to {RESOURCES_MAX} resources in one subscription"
+            );
+            return Err(Refusal::new(Code::Retry, message));
         }
         *count += 1;
         table.last_number += 1;
@@ -151,7 +159,7 @@ impl Subscriptions {
         drop(table);
         self.added.notify_waiters();
         let uris = resources.into_iter().map(|(uri, _)| uri).take(RESOURCES_MAX).collect();
-        Some(Subscription {
+        Ok(Subscription {
             subscriptions: Arc::clone(self),
             subscriber,
             number,
@@ -364,8 +372,8 @@ mod tests {
         let listeners = Arc::new(Subscriptions::default());
         let add = |name| listeners.add(&caller(name), resources(&[("work", &[1])]));
         let mut own: Vec<_> = (0..SUBSCRIPTIONS_MAX).map(|_| add("fin").unwrap()).collect();
-        assert!(add("fin").is_none() && add("olga").is_some());
+        assert!(add("fin").is_err() && add("olga").is_ok());
         own.pop();
-        assert!(add("fin").is_some());
+        assert!(add("fin").is_ok());
     }
 }

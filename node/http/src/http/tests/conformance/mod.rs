@@ -5,9 +5,7 @@ mod fixtures;
 
 use std::process::Command;
 
-use axum::extract::Request;
 use axum::http::{HeaderValue, header};
-use axum::middleware::{Next, from_fn};
 
 use super::*;
 use crate::http::handler::Handler;
@@ -34,13 +32,13 @@ async fn the_official_suite_passes() {
 }
 
 /// The public routes with fixtures. The suite sends no token, so each request gets one here.
-fn fixture_router(parts: PublicListenerParts, issuer: &DevIssuer) -> Router {
+fn fixture_router(parts: PublicListenerParts, issuer: &DevIssuer) -> Routes {
     let token = token(issuer, "demo", DevIdentity::Agent("a1".to_owned()));
     let token = HeaderValue::from_str(&format!("Bearer {token}")).unwrap();
-    let authorize = move |mut request: Request, next: Next| {
-        request.headers_mut().insert(header::AUTHORIZATION, token.clone());
-        next.run(request)
-    };
     let handler = Fixtures::new(Handler::new(Arc::clone(&parts.tools)));
-    public_with(parts, handler).layer(from_fn(authorize))
+    let routes = public_with(parts, handler);
+    Routes::new(move |mut request, peer| {
+        request.headers_mut().insert(header::AUTHORIZATION, token.clone());
+        routes.respond(request, peer)
+    })
 }
