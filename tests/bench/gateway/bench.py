@@ -24,6 +24,7 @@ from peers import ContextForge, start_fastmcp
 from support.client import Json
 from support.ledger import HOLDING_PROCESS, Endpoint, LedgerBed, start_bed
 from support.mcp_client import Client
+from tool_counts import compare_tool_counts
 
 READ, WRITE = "get_order", "add_note"
 PROCESS = "steps: [{ id: work, agent: Add notes., next: end }, { id: end, finish: done }]"
@@ -213,6 +214,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--rounds", type=int, default=8, help="default: 8")
     parser.add_argument("--calls", type=int, default=50, help="calls of each kind in a round (default: 50)")
     parser.add_argument("--agents", type=int, default=1000, help="connected agents (default: 1000)")
+    parser.add_argument("--tool-counts", action="store_true", help="compare 32 and 300 tools instead")
     options = parser.parse_args()
     if not os.access(options.binary, os.X_OK):
         parser.error(f"--binary: {options.binary} is no program")
@@ -228,6 +230,9 @@ def main() -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    if options.tool_counts:
+        print(json.dumps(compare_tool_counts(options.binary.resolve(), options.calls)))
+        return 0
     with tempfile.TemporaryDirectory() as folder, start_bed(options.binary.resolve(), Path(folder), 3) as bed:
         bed.apply("notes", PROCESS, BINDINGS)
         gateway = bed.start_gateway(f"--hold={HOLDING_PROCESS}", "--process=notes")

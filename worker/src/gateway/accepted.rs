@@ -47,6 +47,8 @@ pub struct AcceptedTools {
     pub instructions: BTreeMap<String, String>,
     /// The prompts and resources of each tool server, by its name.
     pub content: BTreeMap<String, Content>,
+    /// The name of each tool, by its `SERVER/TOOL`.
+    names: BTreeMap<String, String>,
 }
 
 /// A file shares its accepted tools with its [copy](copy_of).
@@ -80,6 +82,24 @@ pub fn changes(old: &Tool, new: &Tool) -> Vec<(&'static str, Value, Value)> {
 }
 
 impl AcceptedTools {
+    fn new(
+        tools: BTreeMap<String, Tool>,
+        instructions: BTreeMap<String, String>,
+        content: BTreeMap<String, Content>,
+    ) -> Self {
+        // If two tools have the same path, the first one gets it.
+        let names = tools.iter().rev().map(|(name, tool)| (tool.path(), name.clone())).collect();
+        Self { tools, instructions, content, names }
+    }
+
+    /// Leaves out all that other servers offer.
+    pub fn of_servers(mut self, is_kept: impl Fn(&String) -> bool) -> Self {
+        self.tools.retain(|_, tool| is_kept(&tool.server));
+        self.instructions.retain(|server, _| is_kept(server));
+        self.content.retain(|server, _| is_kept(server));
+        Self::new(self.tools, self.instructions, self.content)
+    }
+
     /// Reads the file of accepted tools, or returns `None` if it does not exist.
     pub fn read(file: &Path) -> anyhow::Result<Option<Self>> {
         let text = match crate::read_text(file) {
@@ -101,7 +121,7 @@ impl AcceptedTools {
             let definition = serde_json::from_value(definition).with_context(|| name.clone())?;
             tools.insert(name, Tool { server, definition, destination: None });
         }
-        Ok(Self { tools, instructions: file.instructions, content: file.content })
+        Ok(Self::new(tools, file.instructions, file.content))
     }
 
     pub fn to_json(&self) -> anyhow::Result<String> {
@@ -128,12 +148,12 @@ impl AcceptedTools {
     ) -> Self {
         let mut all = BTreeMap::new();
         for tool in tools {
-            let known = self.tools.iter().find(|(_, old)| old.path() == tool.path()).map(|(name, _)| name.clone());
+            let known = self.names.get(&tool.path()).cloned();
             let is_taken = |name: &str| self.tools.contains_key(name) || all.contains_key(name);
             let name = known.unwrap_or_else(|| new_name(&tool, is_taken));
             all.insert(name, tool);
         }
-        Self { tools: all, instructions, content }
+        Self::new(all, instructions, content)
     }
 
     pub fn has_server(&self, server: &str) -> bool {
@@ -146,7 +166,7 @@ impl AcceptedTools {
     }
 
     pub fn by_path(&self, path: &str) -> Option<&Tool> {
-        self.tools.values().find(|tool| tool.path() == path)
+        self.tools.get(self.names.get(path)?)
     }
 }
 

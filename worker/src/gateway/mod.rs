@@ -172,7 +172,7 @@ impl Gateway {
 fn usable_tools(config: &Path, toolbox: &Toolbox) -> anyhow::Result<AcceptedTools> {
     let file = accepted::file_of(config);
     let accept = format!("quorate gateway accept --mcp-config {}", config.display());
-    let mut accepted = AcceptedTools::read(&file)?
+    let accepted = AcceptedTools::read(&file)?
         .with_context(|| format!("no tool is accepted yet, since {} is missing; run: {accept}", file.display()))?;
     let in_entry = |name: &str| format!("cannot use --mcp-config {}: {name}", config.display());
     for (name, mistake) in toolbox.left_out() {
@@ -180,9 +180,7 @@ fn usable_tools(config: &Path, toolbox: &Toolbox) -> anyhow::Result<AcceptedTool
         log!("The tool server {name} is left out: {mistake}");
     }
     let servers = toolbox.server_names()?;
-    accepted.tools.retain(|_, tool| servers.contains(&tool.server));
-    accepted.instructions.retain(|server, _| servers.contains(server));
-    accepted.content.retain(|server, _| servers.contains(server));
+    let accepted = accepted.of_servers(|server| servers.contains(server));
     for name in &servers {
         match toolbox.server(name)?.filter(|_| accepted.has_server(name)) {
             Some(server) => server.check_settings().with_context(|| in_entry(name))?,

@@ -6,7 +6,7 @@ use agentprocess::StepKind;
 use agentprocess::json::Value;
 use quorate_proto::checks::places;
 use quorate_proto::reading::ReadingRules;
-use quorate_proto::tools::ToolRules;
+use quorate_proto::tools::{ToolRule, ToolRules};
 use quorate_proto::{Code, GroupId, Refusal};
 use quorate_raft::groups::GroupState;
 use quorate_statemachine::catalog::{bindings, read as catalog};
@@ -60,13 +60,13 @@ impl Api {
             let arguments = Value::from(call.arguments.object("arguments").unwrap_or_default());
             let rule = rule_of(&rules.controls.tools, tool, &arguments);
             data.rule = Raw::new(rule.map(str::to_owned));
-            let bound = rules.controls.tools.actions().find(|bound| bound.tool == tool);
-            data.key_argument = Raw::new(bound.and_then(|bound| bound.rule.effect.key_argument.clone()));
-            if let Some(bound) = bound {
+            let bound = action_rule(&rules.controls.tools, tool);
+            data.key_argument = Raw::new(bound.and_then(|bound| bound.effect.key_argument.clone()));
+            if let Some(action) = bound.and_then(ToolRule::action) {
                 let definition = call.arguments.object("definition");
-                let secrets = secrets::pointers(Some(bound.action), definition.as_ref(), &arguments);
+                let secrets = secrets::pointers(Some(action), definition.as_ref(), &arguments);
                 data.secrets = Some(secrets);
-                let correctable = bound.action.correctable.iter().flat_map(|pattern| places(&arguments, pattern));
+                let correctable = action.correctable.iter().flat_map(|pattern| places(&arguments, pattern));
                 data.correctable = Some(correctable.collect());
             }
         }
@@ -74,12 +74,17 @@ impl Api {
     }
 }
 
+/// The tool's rule in the section `actions`.
+fn action_rule<'a>(rules: &'a ToolRules, tool: &str) -> Option<&'a ToolRule> {
+    rules.steps.values().filter_map(|tools| tools.get(tool)).find(|rule| rule.action().is_some())
+}
+
 /// Classifies a gateway's call by the rules. With `None`, the tool's hint decides whether the call only reads.
 fn rule_of(rules: &ToolRules, tool: &str, arguments: &Value) -> Option<&'static str> {
-    let Some(bound) = rules.actions().find(|bound| bound.tool == tool) else {
+    let Some(action) = action_rule(rules, tool).and_then(ToolRule::action) else {
         return rules.writes(tool).map(|writes| if writes { "write" } else { "read" });
     };
     // There is no run yet, so a comparison with run data does not hold.
-    let Ok(only_reads) = bound.action.only_reads::<Infallible>(arguments, ReadingRules::Declared, |_| Ok(None));
+    let Ok(only_reads) = action.only_reads::<Infallible>(arguments, ReadingRules::Declared, |_| Ok(None));
     Some(if only_reads { "read" } else { "action" })
 }
