@@ -91,7 +91,7 @@ impl Fault {
     }
 
     /// One machine after another receives nothing for a while, and then everything that it has missed. A stall can be long
-    /// enough for an election, but is too short to end a connection. Meanwhile a client reads at this machine.
+    /// enough for an election, but rarely ends a busy connection. Meanwhile a client reads at this machine.
     pub(super) async fn stall_links(&mut self, mut target: &'static Machine) {
         let (end, longest) = (Instant::now() + self.lasts, KEEP_ALIVE_INTERVAL + KEEP_ALIVE_TIMEOUT);
         while Instant::now() < end {

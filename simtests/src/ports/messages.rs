@@ -89,7 +89,8 @@ impl Tap {
         Self { way, ..Self::default() }
     }
 
-    pub fn pass_requests(&mut self, batch: &mut RequestBatch) {
+    /// While requests are held, returns an empty batch with the same clock.
+    pub fn pass_requests(&mut self, batch: &mut RequestBatch) -> Option<RequestBatch> {
         if world().messages.is_watching() {
             for request in std::mem::take(&mut batch.requests) {
                 let kind = request_kind(&request.body).unwrap_or_default();
@@ -101,9 +102,11 @@ impl Tap {
             }
         }
         batch.requests.extend(released(&mut self.requests));
+        (!self.requests.is_empty()).then(|| RequestBatch { clock_ms: batch.clock_ms, ..RequestBatch::default() })
     }
 
-    pub fn pass_responses(&mut self, batch: &mut ResponseBatch) {
+    /// While responses are held, returns an empty batch with the same clocks.
+    pub fn pass_responses(&mut self, batch: &mut ResponseBatch) -> Option<ResponseBatch> {
         for response in std::mem::take(&mut batch.responses) {
             let kind = self.kinds.remove(&response.number).unwrap_or_default();
             if let Some(until) = self.trap(kind).or_else(|| slow_snapshot(kind)) {
@@ -114,6 +117,12 @@ impl Tap {
             }
         }
         batch.responses.extend(released(&mut self.responses));
+        (!self.responses.is_empty()).then(|| ResponseBatch {
+            clock_ms: batch.clock_ms,
+            last_request_clock_ms: batch.last_request_clock_ms,
+            last_request_received_ms: batch.last_request_received_ms,
+            ..ResponseBatch::default()
+        })
     }
 
     /// A transfer of leadership passes, since it causes the election that the others wait for.

@@ -1,5 +1,5 @@
 //! The simulated network. It behaves like HTTP/2 over TCP: frames stay in order and wait while their link is cut, and a stream
-//! ends when its pings get no answer.
+//! ends when its packets are no longer acknowledged.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
-use futures_util::stream::{self, AbortHandle, StreamExt as _, TryStreamExt as _};
+use futures_util::stream::{self, AbortHandle, StreamExt as _};
 use madsim::runtime::NodeHandle;
 use quorate_env::network::limits::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT};
 use quorate_env::network::{Accept, Connection, Endpoint, Frames, Network, PeerService, REFUSED, TlsSession};
@@ -19,7 +19,7 @@ use quorate_proto::peers::{
 };
 use quorate_raft::raft::request_kind;
 use tokio::sync::mpsc::unbounded_channel;
-use tokio::time::{sleep, sleep_until};
+use tokio::time::{sleep, sleep_until, timeout};
 use tonic::Status;
 
 use super::messages::Tap;
@@ -30,6 +30,8 @@ use crate::world::{elapsed, sleep_ms, world};
 
 /// A larger frame needs a large packet.
 const SMALL_FRAME_BYTES: usize = 1000;
+/// The distance of the empty frames with which held messages can leave an idle stream.
+const RELEASE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// From one machine to another.
 pub type Way = (u16, u16);
@@ -146,7 +148,7 @@ fn transmit<T: Send + 'static>(way: Way, mut frames: Frames<T>, bytes: fn(&T) ->
         arrive(way, at.unwrap_or_else(|| arrival(way))).await;
         let frame = frame?;
         if faults(way).drops_large_packets > 0 && frame.as_ref().is_ok_and(|frame| bytes(frame) > SMALL_FRAME_BYTES) {
-            // The pings wait behind it.
+            // TCP gives up.
             sleep(KEEP_ALIVE_INTERVAL + KEEP_ALIVE_TIMEOUT).await;
             return None;
         }
@@ -157,12 +159,21 @@ fn transmit<T: Send + 'static>(way: Way, mut frames: Frames<T>, bytes: fn(&T) ->
     far_end.boxed()
 }
 
-fn tapped<T: Send + 'static>(frames: Frames<T>, tap: Arc<Shared<Tap>>, pass: fn(&mut Tap, &mut T)) -> Frames<T> {
-    let frames = frames.map_ok(move |mut frame| {
-        tap.with(|tap| pass(tap, &mut frame));
-        frame
+/// While `pass` holds messages, it returns an empty frame. That is passed on if no other frame arrives.
+fn tapped<T: Send + 'static>(
+    frames: Frames<T>,
+    tap: Arc<Shared<Tap>>,
+    pass: fn(&mut Tap, &mut T) -> Option<T>,
+) -> Frames<T> {
+    let frames = stream::unfold((frames, tap, None::<T>), move |(mut frames, tap, empty)| async move {
+        let mut frame = match empty {
+            Some(empty) => timeout(RELEASE_INTERVAL, frames.next()).await.unwrap_or(Some(Ok(empty)))?,
+            None => frames.next().await?,
+        };
+        let empty = frame.as_mut().ok().and_then(|frame| tap.with(|tap| pass(tap, frame)));
+        Some((frame, (frames, tap, empty)))
     });
-    frames.boxed()
+    frames.fuse().boxed()
 }
 
 pub fn listen(machine: u16, process: NodeHandle) -> Accept {

@@ -121,6 +121,12 @@ impl TestNetwork {
         self.drop_received(node, &format!("ip saddr != {}.254 iif eth0 numgen random mod 100 < {percent}", self.subnet))
     }
 
+    /// Lets a node's new connections use CUBIC, the usual default of Linux. Loss slows it down much more than BBR.
+    pub fn use_cubic(&self, node: usize) -> Result<(), Error> {
+        let (namespace, subnet) = (self.namespace(node), format!("{}.0/24", self.subnet));
+        ip(&["-n", &namespace, "route", "replace", &subnet, "dev", "eth0", "congctl", "cubic"])
+    }
+
     /// Like a link with a wrong MTU.
     pub fn drop_large_packets(&self, from: usize, to: usize) -> Result<(), Error> {
         self.drop_received(to, &format!("ip saddr {} meta length > {SMALL_PACKET_BYTES}", self.address(from)))

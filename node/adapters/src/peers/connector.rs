@@ -28,7 +28,7 @@ impl GrpcNetwork {
 
     async fn connect(&self, endpoint: &Endpoint) -> Result<Socket, String> {
         let stream = TcpStream::connect(endpoint.socket).await.map_err(|e| e.to_string())?;
-        stream.set_nodelay(true).map_err(|e| e.to_string())?;
+        configure(&stream).map_err(|e| e.to_string())?;
         match &self.tls {
             None => Ok(Either::Left(stream)),
             Some(tls) => tls.connect(host(&endpoint.address), stream).await.map(Either::Right),
@@ -36,7 +36,7 @@ impl GrpcNetwork {
     }
 
     pub(super) async fn accept(&self, stream: TcpStream) -> Result<Socket, String> {
-        stream.set_nodelay(true).map_err(|e| e.to_string())?;
+        configure(&stream).map_err(|e| e.to_string())?;
         match &self.tls {
             None => Ok(Either::Left(stream)),
             Some(tls) => tls.accept(stream).await.map(Either::Right),
@@ -69,6 +69,17 @@ impl Network for GrpcNetwork {
     fn certificate_problem(&self) -> Option<String> {
         self.tls.as_ref()?.check().err().map(|error| error.to_string())
     }
+}
+
+/// On Linux, the connection fails if no packet is acknowledged for as long as a ping may take. This detects a link that loses only large
+/// packets, or those of one connection. Unlike a ping, it does not mistake a slow link for a broken one.
+fn configure(stream: &TcpStream) -> std::io::Result<()> {
+    #[cfg(target_os = "linux")]
+    {
+        use quorate_env::network::limits::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT};
+        socket2::SockRef::from(stream).set_tcp_user_timeout(Some(KEEP_ALIVE_INTERVAL + KEEP_ALIVE_TIMEOUT))?;
+    }
+    stream.set_nodelay(true)
 }
 
 pub(super) fn session_of(connection: &Socket) -> Result<TlsSession, String> {

@@ -11,8 +11,8 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use prometheus_client::metrics::counter::Counter;
 use quorate_env::network::limits::{
-    CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, CONNECTIONS_MAX, FRAME_BYTES_MAX, KEEP_ALIVE_INTERVAL,
-    KEEP_ALIVE_TIMEOUT, MESSAGE_BYTES_MAX, STREAM_WINDOW_BYTES,
+    CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, CONNECTIONS_MAX, FRAME_BYTES_MAX, HTTP2_PING_INTERVAL,
+    HTTP2_PING_TIMEOUT, MESSAGE_BYTES_MAX, STREAM_WINDOW_BYTES,
 };
 use quorate_env::network::{Accept, Frames, PeerService, TlsSession, error_chain, explain};
 use quorate_env::repeated_messages::RepeatedMessages;
@@ -36,7 +36,7 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 /// Time limit for the first request of a connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Maximum number of streams per connection. A peer needs one for its requests.
+/// Maximum number of streams per connection. A peer needs one.
 const STREAMS_MAX: u32 = 4;
 
 struct GrpcServer {
@@ -110,8 +110,8 @@ impl GrpcServer {
         });
         http2::Builder::new(TokioExecutor::new())
             .timer(TokioTimer::new())
-            .keep_alive_interval(KEEP_ALIVE_INTERVAL)
-            .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
+            .keep_alive_interval(HTTP2_PING_INTERVAL)
+            .keep_alive_timeout(HTTP2_PING_TIMEOUT)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .max_frame_size(FRAME_BYTES_MAX)

@@ -1,16 +1,21 @@
-//! Sends requests to one peer and receives the responses, over one stream. The stream is direct, or passes through relays.
+//! Sends requests to one peer and receives the responses, over one stream for each lane. The streams are direct, or pass through relays.
+//!
+//! Only the control lane has a time limit for silence. Nothing large delays its pings, so a slow link is not taken for a broken one.
 
 use std::future::ready;
 use std::sync::Arc;
 use std::time::Instant;
 
 use agentprocess::time::Timestamp;
+use futures_util::future::try_join3;
 use futures_util::{StreamExt, TryStreamExt as _, stream};
-use quorate_env::network::limits::{CLOCK_INTERVAL, CONNECT_TIMEOUT, PADDING_BYTES};
+use quorate_env::network::limits::{CONNECT_TIMEOUT, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, PADDING_BYTES};
 use quorate_env::network::{Endpoint, Frames, TlsSession, error_text};
 use quorate_proto::peers::{Hello, RequestBatch, ResponseBatch};
 use tokio::time::timeout;
+use tonic::Status;
 
+use super::lanes::Lanes;
 use super::link::Link;
 use super::session::Session;
 use super::skew::RoundTrip;
@@ -23,21 +28,21 @@ pub(super) struct Hop {
     pub(super) endpoint: Endpoint,
 }
 
-/// An open stream to a peer.
+/// The open streams to a peer.
 pub(super) struct Route {
     pub(super) first_hop: Hop,
-    pub(super) session: Arc<Session>,
+    pub(super) lanes: Arc<Lanes>,
     pub(super) hello: Hello,
 }
 
-/// Dropping it closes the stream.
-pub(super) struct PeerStream {
+/// Dropping it closes the streams.
+pub(super) struct PeerStreams {
     pub(super) route: Arc<Route>,
-    responses: Frames<ResponseBatch>,
-    _session: CloseOnDrop,
+    streams: [LaneStream; 4],
+    _lanes: CloseOnDrop,
 }
 
-struct CloseOnDrop(Arc<Session>);
+struct CloseOnDrop(Arc<Lanes>);
 
 impl Drop for CloseOnDrop {
     fn drop(&mut self) {
@@ -45,22 +50,62 @@ impl Drop for CloseOnDrop {
     }
 }
 
-impl PeerStream {
-    /// Opens a stream to the peer of the link, and checks its hello.
+impl PeerStreams {
+    /// Opens the control lane first, so that an attempt to reach a dead peer takes only one connection.
     pub(super) async fn open(link: &Link, first_hop: Hop) -> Result<Self, String> {
+        let lanes = Lanes::new(link.peer, &link.sent);
+        let close_on_drop = CloseOnDrop(Arc::clone(&lanes));
+        let open = |session| Box::pin(LaneStream::open(link, &first_hop, session));
+        let (control, hello) = open(&lanes.control).await?;
+        let ((log, _), (calls, _), (large_calls, _)) =
+            try_join3(open(&lanes.log), open(&lanes.calls), open(&lanes.large_calls)).await?;
+        let route = Arc::new(Route { first_hop, lanes, hello });
+        Ok(Self { route, streams: [control.with_pings(), log, calls, large_calls], _lanes: close_on_drop })
+    }
+
+    /// Receives responses until one of the streams ends. Returns the reason.
+    pub(super) async fn receive(&mut self, link: &Link) -> String {
+        // Unlike `select!`, this polls only the streams that were woken.
+        let mut receivers: stream::FuturesUnordered<_> =
+            self.streams.iter_mut().map(|stream| stream.receive(link)).collect();
+        receivers.next().await.unwrap_or_default()
+    }
+}
+
+struct LaneStream {
+    session: Arc<Session>,
+    responses: Frames<ResponseBatch>,
+}
+
+impl LaneStream {
+    /// Opens a stream to the peer of the link. Also returns its checked hello.
+    async fn open(link: &Link, first_hop: &Hop, session: &Arc<Session>) -> Result<(Self, Hello), String> {
         let (local, is_direct) = (&link.local, first_hop.node == link.peer);
-        let session = CloseOnDrop(Session::new(link.peer, Arc::clone(&link.sent)));
         let relayed = if is_direct { Vec::new() } else { vec![local.hello(link.peer, &TlsSession::default())] };
-        let requests = request_batches(link, Arc::clone(&session.0));
-        let (first, responses) = open_stream(local, &first_hop, relayed, requests).await?;
+        let requests = request_batches(link, Arc::clone(session));
+        let (first, responses) = open_stream(local, first_hop, relayed, requests).await?;
         let hello = if is_direct { first.hello } else { first.relayed };
         let hello = local.check_relayed_hello(hello, Some(link.peer))?;
-        let route = Arc::new(Route { first_hop, session: Arc::clone(&session.0), hello });
-        Ok(Self { route, responses, _session: session })
+        Ok((Self { session: Arc::clone(session), responses }, hello))
+    }
+
+    /// Sends a ping whenever the peer is silent. The stream fails if nothing arrives then either.
+    fn with_pings(self) -> Self {
+        let session = Arc::clone(&self.session);
+        let responses = stream::unfold(self, |mut lane| async move {
+            let mut batch = timeout(KEEP_ALIVE_INTERVAL, lane.responses.next()).await;
+            if batch.is_err() {
+                lane.session.ping();
+                batch = timeout(KEEP_ALIVE_TIMEOUT, lane.responses.next()).await;
+            }
+            let batch = batch.unwrap_or_else(|_| Some(Err(Status::unavailable("no answer to a ping"))))?;
+            Some((batch, lane))
+        });
+        Self { session, responses: responses.boxed() }
     }
 
     /// Receives responses until the stream ends. Returns the reason.
-    pub(super) async fn receive(&mut self, link: &Link) -> String {
+    async fn receive(&mut self, link: &Link) -> String {
         loop {
             let batch = match self.responses.try_next().await {
                 Ok(Some(batch)) => batch,
@@ -75,7 +120,7 @@ impl PeerStream {
             };
             lock(&link.skew_estimator).add(Instant::now(), round_trip);
             for response in batch.responses {
-                self.route.session.complete(response);
+                self.session.complete(response);
             }
         }
     }
@@ -110,10 +155,10 @@ pub(super) async fn open_stream(
     Ok((first, responses.inspect(keep_connection).boxed()))
 }
 
-/// Sends requests as soon as there are any. Empty batches compare the clocks while there are none.
+/// Sends requests as soon as there are any.
 fn request_batches(link: &Link, session: Arc<Session>) -> Frames<RequestBatch> {
     let batches = stream::unfold((session, Arc::clone(&link.local.clock)), |(session, clock)| async move {
-        let requests = timeout(CLOCK_INTERVAL, session.next_batch()).await.unwrap_or(Some(Vec::new()))?;
+        let requests = session.next_batch().await?;
         let padding = session.take_padding();
         let batch = RequestBatch { clock_ms: clock.uptime_ms(), requests, padding, ..RequestBatch::default() };
         Some((Ok(batch), (session, clock)))

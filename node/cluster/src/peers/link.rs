@@ -2,7 +2,7 @@
 //!
 //! For example, a cable breaks at 0 s. At 1.5 s the pings have timed out, and the pending requests fail. At 1.7 s this node asks all its
 //! other peers to relay, and takes the first that can. The cable is repaired at 60 s, and the next direct attempt succeeds. Requests stay on
-//! the relay for another ten seconds, in case the link flaps. At any time, only one stream has requests, so they stay in order.
+//! the relay for another ten seconds, in case the link flaps. At any time, only one route has requests, so they stay in order.
 
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,7 +19,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::client::first_success;
-use super::exchange::{Hop, PeerStream, Route};
+use super::exchange::{Hop, PeerStreams, Route};
 use super::hello::{Build, LocalNode, build, release};
 use super::session::SentRequests;
 use super::skew::{Skew, SkewEstimator};
@@ -169,9 +169,9 @@ impl Link {
     }
 
     /// Tries all IP addresses of the peer's name at once.
-    async fn open_direct(&self) -> Result<PeerStream, String> {
+    async fn open_direct(&self) -> Result<PeerStreams, String> {
         let endpoints = self.local.connector.resolve(&self.address()).await?;
-        let open = |endpoint| PeerStream::open(self, Hop { node: self.peer, endpoint });
+        let open = |endpoint| PeerStreams::open(self, Hop { node: self.peer, endpoint });
         first_success(endpoints.into_iter().map(open)).await
     }
 
@@ -183,7 +183,7 @@ impl Link {
         reason.clone_into(&mut routes.failure);
         drop(routes);
         if let Some(route) = ended {
-            route.session.close(reason);
+            route.lanes.close(reason);
             self.direct_changed.notify_one();
         }
         if is_new {
@@ -223,7 +223,7 @@ impl Link {
         }
     }
 
-    /// Opens a relayed stream whenever there is no route.
+    /// Opens relayed streams whenever there is no route.
     async fn run_relays(&self) -> Infallible {
         loop {
             let mut exchange = self.open_relayed().await;
@@ -241,7 +241,7 @@ impl Link {
 
     /// Asks all relays in rounds, with growing pauses. A round does not wait for the earlier ones: a silent relay takes seconds to
     /// fail, and one that has refused may have a route by then.
-    async fn open_relayed(&self) -> PeerStream {
+    async fn open_relayed(&self) -> PeerStreams {
         let mut backoff = Backoff::new(RELAY_DELAY, BACKOFF_MAX);
         let mut rounds = FuturesUnordered::new();
         let mut pause = Box::pin(sleep(backoff.next_delay()));
@@ -256,7 +256,7 @@ impl Link {
                     if self.has_direct() {
                         backoff.reset();
                     } else {
-                        let attempts: Vec<_> = self.relays().into_iter().map(|relay| PeerStream::open(self, relay)).collect();
+                        let attempts: Vec<_> = self.relays().into_iter().map(|relay| PeerStreams::open(self, relay)).collect();
                         rounds.push(first_success(attempts));
                     }
                     pause.set(sleep(backoff.next_delay()));
@@ -274,7 +274,7 @@ impl Link {
 
     fn end_relayed(&self, reason: &str) {
         let Some(route) = lock(&self.routes).relayed.take() else { return };
-        route.session.close(reason);
+        route.lanes.close(reason);
         tracing::info!(peer = self.peer, relay = route.first_hop.node, reason, "stopped using a relay");
     }
 
@@ -307,7 +307,7 @@ impl Link {
             .as_ref()
             .map(|route| BrokenLink { relay: route.first_hop.node, why: routes.failure.clone() });
         drop(routes);
-        let (pending_requests, queued_bytes) = route.as_ref().map_or((0, 0), |route| route.session.load());
+        let (pending_requests, queued_bytes) = route.as_ref().map_or((0, 0), |route| route.lanes.load());
         PeerStats {
             peer: self.peer,
             address: self.address(),

@@ -1,8 +1,8 @@
 //! Connections between the nodes of a cluster: implements [`Transport`] over a [`quorate_env::network::Network`] (ADR 0013).
 //!
-//! A node keeps a connection with one stream to each peer in its address book (`link`, `exchange`). All Raft groups
-//! share the stream: requests are sent in batches, and the responses come back in any order (`session`). When a stream
-//! breaks, its pending requests fail at once. Only the caller knows whether it is safe to repeat one.
+//! A node keeps four streams to each peer in its address book (`link`, `exchange`), so that large messages do not delay urgent ones
+//! (`lanes`). All Raft groups share them: requests are sent in batches, and the responses come back in any order (`session`). When a
+//! stream breaks, the pending requests of all four fail at once. Only the caller knows whether it is safe to repeat one.
 //!
 //! In the other direction, the node accepts connections of its peers (`listener`) and processes their requests (`serve`). If two
 //! nodes cannot connect to each other, a third one passes their streams on (`relay`).
@@ -10,6 +10,7 @@
 mod client;
 mod exchange;
 mod hello;
+mod lanes;
 mod link;
 mod listener;
 mod node_info;
@@ -33,7 +34,7 @@ use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::peers::Hello;
 use quorate_proto::released_texts::{PeerFailure, REMOVED};
 use quorate_proto::{GroupId, Release};
-use quorate_raft::raft::{PeerCallError, RaftGroups, ReplicaStats, Transport};
+use quorate_raft::raft::{Lane, PeerCallError, RaftGroups, ReplicaStats, Transport};
 use tokio::sync::watch;
 
 pub use client::Connector;
@@ -257,10 +258,24 @@ pub fn raft_handler(groups: Arc<RaftGroups>) -> RequestHandler {
 
 impl Transport for Peers {
     fn call(&self, peer: u64, group: GroupId, request: Vec<u8>) -> BoxFuture<'static, Result<Vec<u8>, PeerCallError>> {
-        match self.route(peer).and_then(|route| Arc::clone(&route.session).call(group, request)) {
-            Ok(response) => Box::pin(response),
+        self.call_in(Lane::Calls, peer, group, request)
+    }
+
+    fn call_in(
+        &self,
+        lane: Lane,
+        peer: u64,
+        group: GroupId,
+        request: Vec<u8>,
+    ) -> BoxFuture<'static, Result<Vec<u8>, PeerCallError>> {
+        match self.route(peer).and_then(|route| Arc::clone(&route.lanes).call(lane, group, request)) {
+            Ok(response) => response,
             Err(why) => Box::pin(std::future::ready(Err(PeerCallError { peer, may_have_run: false, why }))),
         }
+    }
+
+    fn pending_log_bytes(&self, peer: u64) -> usize {
+        self.route(peer).map_or(0, |route| route.lanes.log.pending_bytes())
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! For example, the link between nodes 1 and 2 is broken. Node 1 opens a second stream to node 3, with a hello for node 2 inside. Node 3
 //! opens a second stream to node 2, and copies the batches in both directions. So the order of requests, the comparison of clocks and the
-//! detection of a broken stream work as on a direct stream.
+//! pings work as on a direct stream. Each lane is relayed by itself, over its own connections.
 //!
 //! A relay sends the stream along its own route, which can have a relay, too. So all nodes reach each other as long as some chain of links
 //! joins them. Each node checks the signature of its neighbour.
@@ -31,7 +31,7 @@ impl Peers {
             return Err("its route leads back".to_owned());
         }
         // If the link has begun to drop large packets, its idle stream lives on, but no new one opens. Only a failure finds another route.
-        route.session.send_padding();
+        route.lanes.control.send_padding();
         let (first, responses) = open_stream(&self.local, &route.first_hop, relayed, requests).await?;
         let first = ResponseBatch { hello: Some(answer), ..first };
         Ok(stream::once(ready(Ok(first))).chain(responses).boxed())

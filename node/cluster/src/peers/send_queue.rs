@@ -11,70 +11,118 @@ use super::lock;
 /// How often other tasks can add items to a batch before it is sent.
 const GATHER_ROUNDS_MAX: usize = 8;
 
-/// First in, first out. Only one task may call [`SendQueue::next_batch`].
+/// Only one task may call [`SendQueue::next_batch`].
 pub(super) struct SendQueue<T> {
     state: Mutex<State<T>>,
     changed: Notify,
 }
 
 struct State<T> {
-    items: VecDeque<(usize, T)>,
-    bytes: usize,
-    /// Send a batch even if it is empty.
-    batch_requested: bool,
+    ordinary: Fifo<T>,
+    /// While both queues have items, their batches alternate.
+    large: Fifo<T>,
+    large_is_next: bool,
+    wants_empty_batch: bool,
     closed: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FullOrClosed;
 
+/// Items with their sizes.
+struct Fifo<T> {
+    items: VecDeque<(usize, T)>,
+    bytes: usize,
+}
+
+impl<T> Fifo<T> {
+    fn new() -> Self {
+        Self { items: VecDeque::new(), bytes: 0 }
+    }
+
+    fn take_batch(&mut self, mut is_wanted: impl FnMut(&T) -> bool) -> Vec<T> {
+        let (mut batch, mut batch_bytes) = (Vec::new(), 0);
+        while batch.len() < BATCH_ITEMS_MAX {
+            let fits = |(bytes, _): &mut (usize, T)| batch.is_empty() || batch_bytes + *bytes <= BATCH_BYTES_MAX;
+            let Some((bytes, item)) = self.items.pop_front_if(fits) else { break };
+            self.bytes -= bytes;
+            if is_wanted(&item) {
+                batch_bytes += bytes;
+                batch.push(item);
+            }
+        }
+        batch
+    }
+}
+
+impl<T> State<T> {
+    fn len(&self) -> usize {
+        self.ordinary.items.len() + self.large.items.len()
+    }
+}
+
 impl<T> SendQueue<T> {
     pub(super) fn new() -> Self {
-        let state = State { items: VecDeque::new(), bytes: 0, batch_requested: false, closed: false };
+        let (ordinary, large) = (Fifo::new(), Fifo::new());
+        let state = State { ordinary, large, large_is_next: false, wants_empty_batch: false, closed: false };
         Self { state: Mutex::new(state), changed: Notify::new() }
     }
 
-    /// Queues an item of this size, unless the queue is full or closed.
+    /// Queues an item of this size, unless the queue is full or closed. These items stay in order.
     pub(super) fn push(&self, bytes: usize, item: T) -> Result<(), FullOrClosed> {
+        self.push_to(|state| &mut state.ordinary, bytes, item)
+    }
+
+    /// Queues an item that those of [`Self::push`] can overtake. It takes none of their room.
+    pub(super) fn push_large(&self, bytes: usize, item: T) -> Result<(), FullOrClosed> {
+        self.push_to(|state| &mut state.large, bytes, item)
+    }
+
+    fn push_to(&self, choose: fn(&mut State<T>) -> &mut Fifo<T>, bytes: usize, item: T) -> Result<(), FullOrClosed> {
         let mut state = lock(&self.state);
-        let fits = state.items.len() < QUEUE_ITEMS_MAX && state.bytes.saturating_add(bytes) <= QUEUE_BYTES_MAX;
-        if state.closed || !fits {
+        let closed = state.closed;
+        let fifo = choose(&mut state);
+        if closed || fifo.items.len() >= QUEUE_ITEMS_MAX || fifo.bytes.saturating_add(bytes) > QUEUE_BYTES_MAX {
             return Err(FullOrClosed);
         }
-        state.bytes += bytes;
-        state.items.push_back((bytes, item));
+        fifo.bytes += bytes;
+        fifo.items.push_back((bytes, item));
         self.changed.notify_one();
         Ok(())
     }
 
-    /// Sends a batch soon, even if it is empty.
-    pub(super) fn request_batch(&self) {
-        lock(&self.state).batch_requested = true;
+    /// Sends an empty batch before all items: a ping, or its answer.
+    pub(super) fn request_empty_batch(&self) {
+        lock(&self.state).wants_empty_batch = true;
         self.changed.notify_one();
     }
 
     pub(super) fn close(&self) {
         let mut state = lock(&self.state);
         state.closed = true;
-        state.items.clear();
-        state.bytes = 0;
+        state.ordinary = Fifo::new();
+        state.large = Fifo::new();
         self.changed.notify_one();
     }
 
     pub(super) fn bytes(&self) -> usize {
-        lock(&self.state).bytes
+        let state = lock(&self.state);
+        state.ordinary.bytes + state.large.bytes
     }
 
     /// Waits for the next batch. Drops items for which `is_wanted` is false. Returns `None` once the queue is closed.
-    pub(super) async fn next_batch(&self, mut is_wanted: impl FnMut(&T) -> bool) -> Option<Vec<T>> {
+    pub(super) async fn next_batch(&self, is_wanted: impl FnMut(&T) -> bool) -> Option<Vec<T>> {
         while !self.has_batch()? {
             self.changed.notified().await;
+        }
+        if std::mem::take(&mut lock(&self.state).wants_empty_batch) {
+            return Some(Vec::new());
         }
         // Tasks that are ready to run can add their items first. So one batch has the heartbeats of all groups, and a busy
         // node sends fewer batches.
         let mut items = None;
         for _ in 0..GATHER_ROUNDS_MAX {
-            let more = Some(lock(&self.state).items.len());
+            let more = Some(lock(&self.state).len());
             if more == items {
                 break;
             }
@@ -82,23 +130,15 @@ impl<T> SendQueue<T> {
             tokio::task::yield_now().await;
         }
         let mut state = lock(&self.state);
-        state.batch_requested = false;
-        let (mut batch, mut batch_bytes) = (Vec::new(), 0);
-        while batch.len() < BATCH_ITEMS_MAX {
-            let fits = |(bytes, _): &mut (usize, T)| batch.is_empty() || batch_bytes + *bytes <= BATCH_BYTES_MAX;
-            let Some((bytes, item)) = state.items.pop_front_if(fits) else { break };
-            state.bytes -= bytes;
-            if is_wanted(&item) {
-                batch_bytes += bytes;
-                batch.push(item);
-            }
-        }
-        Some(batch)
+        let takes_large = state.large_is_next || state.ordinary.items.is_empty();
+        state.large_is_next = !takes_large && !state.large.items.is_empty();
+        let fifo = if takes_large { &mut state.large } else { &mut state.ordinary };
+        Some(fifo.take_batch(is_wanted))
     }
 
     fn has_batch(&self) -> Option<bool> {
         let state = lock(&self.state);
-        (!state.closed).then(|| state.batch_requested || !state.items.is_empty())
+        (!state.closed).then(|| state.wants_empty_batch || state.len() > 0)
     }
 }
 
@@ -124,8 +164,22 @@ mod tests {
         assert_eq!(queue.next_batch(|_| true).await, Some(vec![3, 4]));
         assert_eq!(queue.next_batch(|_| true).await, Some(vec![5]), "a too large item is sent alone");
         assert_eq!(queue.next_batch(|item| *item != 6).await, Some(vec![]), "an unwanted item is dropped");
-        queue.request_batch();
+    }
+
+    #[tokio::test]
+    async fn a_ping_goes_first_and_small_items_alternate_with_large_ones() {
+        let queue = SendQueue::new();
+        queue.push_large(QUEUE_BYTES_MAX / 2, "large 1").unwrap();
+        queue.push_large(QUEUE_BYTES_MAX / 2, "large 2").unwrap();
+        assert_eq!(queue.push_large(1, "large 3"), Err(FullOrClosed));
+        queue.push(1, "small 1").unwrap();
+        queue.request_empty_batch();
         assert_eq!(queue.next_batch(|_| true).await, Some(vec![]));
+        assert_eq!(queue.next_batch(|_| true).await, Some(vec!["small 1"]));
+        queue.push(1, "small 2").unwrap();
+        for item in ["large 1", "small 2", "large 2"] {
+            assert_eq!(queue.next_batch(|_| true).await, Some(vec![item]));
+        }
     }
 
     #[tokio::test]

@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, TryStreamExt as _, stream};
 use quorate_env::clock::Clock;
 use quorate_env::network::limits::{
-    ACTIVE_REQUEST_BYTES_MAX, ACTIVE_REQUESTS_MAX, BODY_BYTES_MAX, CONNECT_TIMEOUT, PADDING_BYTES,
+    ACTIVE_REQUEST_BYTES_MAX, ACTIVE_REQUESTS_MAX, BODY_BYTES_MAX, CONNECT_TIMEOUT, PADDING_BYTES, SMALL_BODY_BYTES_MAX,
 };
 use quorate_env::network::{Frames, PeerService, TlsSession};
 use quorate_env::trace::continue_trace;
@@ -23,6 +23,7 @@ use tokio::time::timeout;
 use tonic::Status;
 use tracing::{Instrument as _, Span};
 
+use super::lanes::NO_ROOM;
 use super::listener::PeerListener;
 use super::send_queue::SendQueue;
 use super::{ClusterSecret, JoinError, ProofOf, lock};
@@ -185,8 +186,8 @@ impl IncomingStream {
             *lock(&self.last_request_ms) = (batch.clock_ms, self.clock.system_now().0);
             self.padding_bytes.fetch_max(batch.padding.len().min(PADDING_BYTES), Ordering::Relaxed);
             if batch.requests.is_empty() {
-                // The peer compares the clocks.
-                self.queue.request_batch();
+                // A ping. Its answer also lets the peer compare the clocks.
+                self.queue.request_empty_batch();
             }
             for request in batch.requests {
                 self.process(request);
@@ -231,7 +232,9 @@ impl IncomingStream {
     fn respond(&self, number: u64, outcome: Outcome) {
         let bytes = if let Outcome::Body(body) = &outcome { body.len() } else { 0 };
         let response = Response { number, outcome: Some(outcome) };
-        if self.queue.push(bytes, response).is_err() {
+        let push = if bytes > SMALL_BODY_BYTES_MAX { SendQueue::push_large } else { SendQueue::push };
+        let no_room = || Response { number, outcome: Some(Outcome::Failed(NO_ROOM.to_owned())) };
+        if push(&self.queue, bytes, response).or_else(|_| self.queue.push(0, no_room())).is_err() {
             // The peer does not read the responses.
             self.queue.close();
         }

@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use super::lock;
 use super::send_queue::SendQueue;
 
-type CallResult = Result<Vec<u8>, PeerCallError>;
+pub(super) type CallResult = Result<Vec<u8>, PeerCallError>;
 
 /// When the stream ends, its requests fail. The next session does not repeat them.
 pub(super) struct Session {
@@ -43,6 +43,7 @@ struct PendingRequests {
 
 struct PendingRequest {
     group: GroupId,
+    bytes: usize,
     sent: bool,
     result: oneshot::Sender<CallResult>,
 }
@@ -69,7 +70,7 @@ impl PendingRequests {
     }
 
     /// Adds a pending request, and returns its number.
-    fn add(&mut self, group: GroupId, result: oneshot::Sender<CallResult>) -> Result<u64, String> {
+    fn add(&mut self, group: GroupId, bytes: usize, result: oneshot::Sender<CallResult>) -> Result<u64, String> {
         if let Some(reason) = &self.close_reason {
             return Err(reason.clone());
         }
@@ -84,7 +85,7 @@ impl PendingRequests {
         }
         *count += 1;
         self.last_number += 1;
-        self.by_number.insert(self.last_number, PendingRequest { group, sent: false, result });
+        self.by_number.insert(self.last_number, PendingRequest { group, bytes, sent: false, result });
         Ok(self.last_number)
     }
 }
@@ -100,10 +101,15 @@ impl Session {
         })
     }
 
+    /// The peer answers an empty batch at once.
+    pub(super) fn ping(&self) {
+        self.queue.request_empty_batch();
+    }
+
     /// Tests whether large packets still arrive: the next batch gets padding, and so does the peer's response.
     pub(super) fn send_padding(&self) {
         self.wants_padding.store(true, Ordering::Relaxed);
-        self.queue.request_batch();
+        self.ping();
     }
 
     pub(super) fn take_padding(&self) -> Vec<u8> {
@@ -115,7 +121,7 @@ impl Session {
         self: Arc<Self>,
         group: GroupId,
         body: Vec<u8>,
-    ) -> Result<impl Future<Output = CallResult> + Send, String> {
+    ) -> Result<impl Future<Output = CallResult> + Send + use<>, String> {
         let bytes = body.len();
         if bytes > BODY_BYTES_MAX {
             return Err(format!("the request has {bytes} bytes, more than the maximum of {BODY_BYTES_MAX}"));
@@ -126,7 +132,7 @@ impl Session {
         };
         let peer = self.peer;
         let (sender, receiver) = oneshot::channel();
-        let number = lock(&self.pending).add(group, sender)?;
+        let number = lock(&self.pending).add(group, bytes, sender)?;
         let remove_on_drop = RemoveOnDrop { session: self, number };
         let queued =
             remove_on_drop.session.queue.push(bytes, Request { number, shard, body, trace_parent: trace_parent() });
@@ -178,6 +184,10 @@ impl Session {
             let error = PeerCallError { peer: self.peer, may_have_run: request.sent, why: reason.to_owned() };
             drop(request.result.send(Err(error)));
         }
+    }
+
+    pub(super) fn pending_bytes(&self) -> usize {
+        lock(&self.pending).by_number.values().map(|request| request.bytes).sum()
     }
 
     /// Number of pending requests, and bytes in the queue.

@@ -13,7 +13,7 @@ use quorate_proto::peers::{
 };
 use tonic::{Code, Status};
 
-/// One direction of a stream. Frames arrive in order. If the other side is silent for too long, the stream fails.
+/// One direction of a stream. Frames arrive in order. A slow stream stays open, but one whose packets are all lost fails.
 pub type Frames<T> = BoxStream<'static, Result<T, Status>>;
 
 /// Opens connections to other nodes.
@@ -53,7 +53,7 @@ pub struct Connection {
 /// What one node can ask of another.
 #[tonic::async_trait]
 pub trait PeerService: Send + Sync {
-    /// Opens the stream for the requests of all groups. `session`: that of the connection.
+    /// Opens a stream for requests to all groups. `session`: that of the connection.
     async fn exchange(
         &self,
         session: &TlsSession,

@@ -100,7 +100,7 @@ pub use open::{ELECTION_TIMEOUT_MS, OpenError, Options, StoreInfo};
 pub use recovery::{StoredReplica, copy_replica, force_single_voter, known_nodes, known_placement, stored_replicas};
 pub use restore::{GroupRestore, RestoredGroup, migrate_stored_groups, rewrite_state, stored_state};
 pub use status::{NodeStats, Problems, ReplicaStats, Warnings};
-pub use transport::{NoPeers, PeerCallError, Transport};
+pub use transport::{Lane, NoPeers, PeerCallError, Transport};
 pub(crate) use {
     state_rows::StateRows,
     type_config::{EncodedEntry, name as group_name},

@@ -2,7 +2,7 @@
 //!
 //! Appends are pipelined: several are on their way to a follower at once. A follower accepts an append only if it
 //! continues its log, so they must arrive in order: [`Transport`] keeps the order, and [`RaftGroups::serve`] passes
-//! each append to openraft before the next.
+//! each append to openraft before the next. A heartbeat continues only the acknowledged log, so it may overtake them.
 //!
 //! [`RaftGroups::serve`]: super::RaftGroups::serve
 
@@ -30,7 +30,7 @@ use super::lost_entries::SenderMetrics;
 use super::message::{Request, Response};
 use super::snapshot::SnapshotData;
 use super::state_machine::GroupShared;
-use super::transport::{Transport, call_peer};
+use super::transport::{Lane, Transport, call_peer_in};
 use super::type_config::{AppendResult, Snapshot, TypeConfig, Vote};
 
 /// Maximum number of appends in flight to one follower. The follower flushes one while others arrive. A higher maximum
@@ -40,6 +40,9 @@ pub(super) const PIPELINED_APPENDS_MAX: usize = 4;
 /// Openraft's time-outs are shorter than an election time-out. But a peer flushes before it answers, and may have to wait for an
 /// earlier flush. So slow disks would elect nobody.
 const ANSWER_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+
+/// An append or a snapshot chunk is not sent again while its link has this rate.
+const LINK_BYTES_PER_S_MIN: usize = 32 << 10;
 
 /// How long a leader keeps back an append without entries.
 pub(super) const COMMIT_WAIT: Duration = Duration::from_millis(30);
@@ -116,7 +119,8 @@ impl PeerClient {
         })
     }
 
-    /// Queues the request before it returns. The time-out starts when the future is first polled.
+    /// Queues the request before it returns. The time-out starts when the future is first polled. A request in the
+    /// lane of the log gets more time for its own bytes, and for those of the others in that lane.
     pub(super) fn call(
         &self,
         action: RPCTypes,
@@ -124,9 +128,17 @@ impl PeerClient {
         timeout: Duration,
     ) -> impl Future<Output = Result<Response, RpcError>> + Send + use<> {
         let (id, target, timeout) = (self.node, self.target, timeout.max(ANSWER_TIMEOUT_MIN));
-        let response = call_peer(self.transport.as_ref(), target, self.group, request);
+        let lane = if self.last_heartbeat.is_some() { Lane::Control } else { Lane::of(request) };
+        let transport = Arc::clone(&self.transport);
+        let response = call_peer_in(lane, transport.as_ref(), target, self.group, request);
         async move {
-            match tokio::time::timeout(timeout, response).await {
+            let mut response = pin!(response);
+            let mut result = tokio::time::timeout(timeout, &mut response).await;
+            if result.is_err() && lane == Lane::Log {
+                let seconds = transport.pending_log_bytes(target) / LINK_BYTES_PER_S_MIN;
+                result = tokio::time::timeout(Duration::from_secs(seconds as u64), response).await;
+            }
+            match result {
                 Ok(Ok(response)) => Ok(response),
                 Ok(Err(error)) => Err(Unreachable::new(&error).into()),
                 Err(_) => Err(Timeout { action, id, target, timeout }.into()),

@@ -1,6 +1,6 @@
 //! Sends a snapshot to a peer. An interrupted transfer continues where it stopped (ADR 0019).
 //!
-//! Only one chunk is in flight, because heartbeats and writes wait behind it on the same stream. The next one is read meanwhile.
+//! Only one chunk is in flight, because the appends of other groups wait behind it in the same lane. The next one is read meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};

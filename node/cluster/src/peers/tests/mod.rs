@@ -5,6 +5,7 @@ mod certificates;
 mod clocks;
 mod hello;
 mod join;
+mod large_messages;
 mod proxy;
 mod raft;
 mod relays;
@@ -21,7 +22,7 @@ use quorate_adapters::peers::GrpcNetwork;
 use quorate_env::clock::Clock;
 use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::{FeatureLevels, GroupId, Release};
-use quorate_raft::raft::{PeerCallError, Transport};
+use quorate_raft::raft::{Lane, PeerCallError, Transport};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 

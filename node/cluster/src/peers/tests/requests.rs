@@ -48,7 +48,8 @@ async fn requests_arrive_in_the_order_of_the_calls() {
     }))
     .await;
     for round in 0..5 {
-        let calls: Vec<_> = (0..3000_u32).map(|n| one.peers.call(2, FAST, n.to_be_bytes().to_vec())).collect();
+        let calls: Vec<_> =
+            (0..3000_u32).map(|n| one.peers.call_in(Lane::Log, 2, FAST, n.to_be_bytes().to_vec())).collect();
         assert!(join_all(calls).await.iter().all(Result::is_ok), "round {round}");
         let mut received = received.lock().unwrap();
         assert!(received.iter().copied().eq(0..3000), "round {round}");

@@ -18,6 +18,7 @@ mod released_rows;
 mod replica_cleanup;
 mod replication;
 mod scrub;
+mod slow_links;
 mod snapshot_transfer;
 mod snapshots;
 mod spare_followers;

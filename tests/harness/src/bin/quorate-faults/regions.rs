@@ -1,11 +1,12 @@
-//! Runs three nodes as if in three regions: with round trips of 30, 62 and 80 ms, and 1 % loss. Then loses each region.
+//! Runs three nodes as if in three regions: with round trips of 30, 62 and 80 ms, 1 % loss and CUBIC. Then loses each region, and
+//! writes runs and files of the largest size.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use quorate_load::Error;
-use quorate_load::client::http;
+use quorate_load::client::{Client, Outcome, http};
 use quorate_load::cluster::Cluster as _;
 use quorate_load::failover::{RunStarter, Writer as _};
 use quorate_load::faults::available;
@@ -30,6 +31,13 @@ const REGION_DOWN: Duration = Duration::from_secs(10);
 const GAP_TARGET_MS: u32 = 5000;
 /// At each node.
 const TIMED_RUNS: usize = 40;
+/// The default of `run_data_bytes_max`, less some room for the rest of the run.
+const INPUT_BYTES: usize = (1 << 20) - 4096;
+/// The default of `upload_bytes_max`.
+const FILE_BYTES: usize = 10 << 20;
+/// A large write goes on after its time limit. An earlier repetition would compete with it for the link.
+const LARGE_WRITE_PAUSE: Duration = Duration::from_mins(1);
+const LARGE_WRITE_ATTEMPTS: usize = 5;
 
 /// Returns the number of violations. An election in the calm time is one.
 pub(super) async fn run(options: &Options, data: &Path) -> Result<usize, Error> {
@@ -37,6 +45,7 @@ pub(super) async fn run(options: &Options, data: &Path) -> Result<usize, Error> 
     for (node, ms) in DELAYS_MS.into_iter().enumerate() {
         available(&testbed.network)?.delay(node, ms, 0)?;
         available(&testbed.network)?.lose_packets(node, LOSS_PERCENT)?;
+        available(&testbed.network)?.use_cubic(node)?;
     }
     let mut cluster =
         QuorateCluster::start_with(&options.binary, data, DELAYS_MS.len(), testbed, &WITH_APPROVAL).await?;
@@ -76,11 +85,13 @@ pub(super) async fn run(options: &Options, data: &Path) -> Result<usize, Error> 
     workload.stop(GRACE, &mut report).await?;
     workload.check(&mut report).await;
     let writes = time_writes(&cluster).await?;
+    let large_writes = write_large_data(&cluster, &mut report).await?;
 
     report.print_violations();
     let mut result = report.to_json();
     result["targets_met"] = json!(gaps_ms.iter().all(|gap| *gap <= GAP_TARGET_MS));
-    result["regions"] = json!({ "elections": elections, "gaps_ms": gaps_ms, "writes": writes });
+    result["regions"] =
+        json!({ "elections": elections, "gaps_ms": gaps_ms, "writes": writes, "large_writes": large_writes });
     println!("{result}");
     Ok(report.violations.len())
 }
@@ -103,6 +114,60 @@ async fn longest_wait_ms(starter: &RunStarter, node: usize, lost: usize) -> u32 
         }
     }
     u32::try_from(longest.as_millis()).unwrap_or(u32::MAX)
+}
+
+/// Starts the largest run and uploads the largest file at each node. That must cause no election, and no small start may fail meanwhile.
+async fn write_large_data(cluster: &QuorateCluster, report: &mut Report) -> Result<Value, Error> {
+    let clients = cluster.cli.agents(&http(2)?, &cluster.mcp_urls(), 2)?;
+    let terms_before = terms(cluster).await?;
+    // Base64 of zeros. The size leaves one byte for the last group.
+    let content = "AAAA".repeat(FILE_BYTES / 3) + "AA==";
+    let mut times = Vec::new();
+    for node in 0..DELAYS_MS.len() {
+        let run = json!({ "process": NAME, "inputs": { "tag": "x".repeat(INPUT_BYTES) } });
+        let file = json!({ "fileName": "f", "contentType": "application/octet-stream", "contentBase64": content });
+        for (tool, mut arguments) in [("start_run", run), ("upload", file)] {
+            let request = format!("large-{tool}-{node}");
+            arguments["requestId"] = json!(request);
+            let start = Instant::now();
+            let written = tokio::select! {
+                written = write_patiently(clients[0].pinned_to(node), tool, &arguments) => written,
+                failure = start_small_runs(clients[1].pinned_to(node), &request) => Err(failure),
+            };
+            report.violations.extend(written.err().map(|why| format!("{request}: {why}")));
+            println!("{tool} of the largest size at node {node}: {:?}", start.elapsed());
+            times.push(json!({ "tool": tool, "node": node, "seconds": start.elapsed().as_secs() }));
+        }
+    }
+    let elections = terms(cluster).await? - terms_before;
+    report.violations.extend((elections > 0).then(|| format!("{elections} elections during large writes")));
+    Ok(times.into())
+}
+
+async fn write_patiently(client: Client, tool: &str, arguments: &Value) -> Result<(), Error> {
+    for _ in 1..LARGE_WRITE_ATTEMPTS {
+        match client.call(tool, arguments).await {
+            Outcome::Refused(code, _) if code == "retry" => sleep(LARGE_WRITE_PAUSE).await,
+            Outcome::Unknown(_) => sleep(LARGE_WRITE_PAUSE).await,
+            known @ (Outcome::Done(_) | Outcome::Refused(..) | Outcome::NotAccepted(_)) => {
+                return known.data().map(drop);
+            }
+        }
+    }
+    client.call(tool, arguments).await.data().map(drop)
+}
+
+/// Starts runs until one fails.
+async fn start_small_runs(client: Client, prefix: &str) -> Error {
+    let mut number = 0;
+    loop {
+        number += 1;
+        let request = format!("{prefix}-beside-{number}");
+        let start = json!({ "process": NAME, "inputs": { "tag": request }, "requestId": request });
+        if let Err(why) = client.call("start_run", &start).await.data() {
+            return format!("a small start beside it failed: {why}").into();
+        }
+    }
 }
 
 /// The times of single writes at each node, for a client in its region.
