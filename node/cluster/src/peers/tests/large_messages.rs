@@ -65,8 +65,8 @@ async fn large_requests_behind_a_relay_delay_no_heartbeat_and_break_no_connectio
 async fn many_large_responses_make_only_their_callers_wait() {
     const QUEUED_MAX: usize = QUEUE_BYTES_MAX / RUN_BYTES;
     const READERS: usize = 2 * QUEUED_MAX;
-    let handled = Arc::new(AtomicUsize::new(0));
-    let counter = Arc::clone(&handled);
+    let executed = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&executed);
     let handler: RequestHandler = Arc::new(move |_, body| {
         let response = if body == b"read" { vec![7; RUN_BYTES] } else { body };
         counter.fetch_add(1, Ordering::Relaxed);
@@ -80,7 +80,7 @@ async fn many_large_responses_make_only_their_callers_wait() {
     proxy.hold_back_after(RUN_BYTES / 2);
     let reads: Vec<_> = (0..READERS).map(|_| one.peers.call(2, CATALOG, b"read".to_vec())).collect();
     let small_call = one.peers.call(2, CATALOG, b"x".to_vec());
-    wait_for("all calls", || (handled.load(Ordering::Relaxed) > READERS).then_some(())).await;
+    wait_for("all calls", || (executed.load(Ordering::Relaxed) > READERS).then_some(())).await;
     assert_echoes(&one, Lane::Control).await;
     assert_echoes(&one, Lane::Log).await;
 
@@ -91,7 +91,7 @@ async fn many_large_responses_make_only_their_callers_wait() {
     proxy.hold_back_after(usize::MAX);
     let lengths = join_all(reads.into_iter().map(|read| read.map(|response| response.unwrap().len())));
     assert_eq!(timeout(TIMEOUT, lengths).await.unwrap(), [RUN_BYTES; READERS]);
-    let repeated = handled.load(Ordering::Relaxed) - READERS - 3;
+    let repeated = executed.load(Ordering::Relaxed) - READERS - 3;
     assert!((1..=READERS - QUEUED_MAX).contains(&repeated), "{repeated} responses found no room");
     assert_eq!(one.stats(2).connects, 1);
 }
