@@ -3,6 +3,7 @@
 mod certificate_errors;
 mod client;
 mod connector;
+mod executor;
 mod listener;
 mod tls;
 
