@@ -46,7 +46,7 @@ pub(super) struct Actions {
     queues: BTreeMap<String, Queue>,
     /// How many actions were read to build queues and to judge their arguments.
     #[cfg(test)]
-    pub(super) actions_read: std::cell::Cell<usize>,
+    pub(super) read_count: std::cell::Cell<usize>,
 }
 
 #[derive(Clone)]

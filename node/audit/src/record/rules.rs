@@ -457,7 +457,7 @@ mod tests {
             events.extend(numbers.iter().flat_map(|number| [payment(*number, count), ended(*number, "done")]));
             let checker = checker(&events.iter().map(String::as_str).collect::<Vec<_>>()).unwrap();
             assert_eq!(checker.coverage.checked(Rule::Threshold), count);
-            assert_eq!(checker.actions.actions_read.get(), 4 * numbers.len() - 1);
+            assert_eq!(checker.actions.read_count.get(), 4 * numbers.len() - 1);
         }
     }
 

@@ -44,8 +44,8 @@ impl<'a> Player<'a> {
     }
 
     pub(super) fn into_run(self) -> Result<Option<(RunView, Vec<Change>)>, Fatal> {
-        let Some(State { head, view, .. }) = self.state else { return Ok(None) };
-        Ok(Some((view, self.shard.changes(head.revision)?)))
+        let Some(State { head, .. }) = self.state else { return Ok(None) };
+        Ok(Some((self.shard.view(head.revision, self.now)?, self.shard.changes(head.revision)?)))
     }
 
     /// Returns what happened, for people.
@@ -54,11 +54,12 @@ impl<'a> Player<'a> {
         check_fields(next)?;
         let mut sentences = vec![self.execute(next)?];
         let state = self.shard.state()?;
-        if let Some(outcome) = &state.view.run.outcome {
+        if let Some(ended) = &state.head.ended
+            && let Some(outcome) = &ended.outcome
+        {
             sentences.push(format!("The run ended as {outcome}."));
             // The server says why it had to fail a step.
-            let ended = state.view.run.ended.as_ref().filter(|ended| ended.by == "server");
-            sentences.extend(ended.and_then(|ended| ended.note.clone()));
+            sentences.extend(ended.note.clone().filter(|_| ended.by == "server"));
         }
         (self.state, self.now) = (Some(state), self.shard.now);
         Ok(sentences.join(" "))
@@ -75,7 +76,7 @@ impl<'a> Player<'a> {
         match &self.state {
             None if next.kind == MoveKind::Start => return self.start(next),
             None => return Err(invalid("do: the first move must be start")),
-            Some(state) if state.view.run.has_ended() => return Err(invalid("do: the run has ended")),
+            Some(state) if state.head.ended.is_some() => return Err(invalid("do: the run has ended")),
             Some(_) if next.kind == MoveKind::Event => return self.send_event(next),
             Some(_) => {}
         }

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use agentprocess::Document;
 use agentprocess::time::Timestamp;
-use quorate_model::view::{self, Actions, Change, RunView};
+use quorate_model::view::{self, Actions, Change, RunView, WorkItem};
 use quorate_proto::actions::ActionsOf;
 use quorate_proto::bindings::{InstallRules, RunRules};
 use quorate_proto::controls::Controls;
 use quorate_proto::shard::{InstallVersion, ShardCommand, Write, WriteAction};
 use quorate_proto::{
-    Attempt, Caller, CallerKind, Command, Entry, FeatureLevels, Grant, Reply, RequestIdStatus, RunId, ShardedId,
-    WorkItemId, codec,
+    Attempt, Caller, CallerKind, Command, Entry, FeatureLevels, Grant, Reply, RequestIdStatus, RunId, RunRevision,
+    ShardedId, WorkItemId, codec,
 };
 use quorate_statemachine::Machine;
 use quorate_statemachine::shard::head::Head;
@@ -29,6 +29,12 @@ const OPERATORS: &str = "operators";
 /// The only shard is the home of all request ids, and no refusal makes this attempt stale.
 const AT_HOME: RequestIdStatus = RequestIdStatus::AtHome(Attempt { home: 0, number: u64::MAX });
 
+#[cfg(test)]
+thread_local! {
+    /// How many run views this thread has built.
+    pub(super) static VIEWS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}
+
 #[derive(Default)]
 pub(super) struct Shard {
     machine: Machine,
@@ -42,7 +48,7 @@ pub(super) struct Shard {
 /// The run after a move.
 pub(super) struct State {
     pub(super) head: Head,
-    pub(super) view: RunView,
+    pub(super) work_items: Vec<WorkItem>,
     pub(super) actions: Actions,
     /// What each open work item allows, by its id.
     pub(super) shown: BTreeMap<String, Actions>,
@@ -103,14 +109,23 @@ impl Shard {
     }
 
     pub(super) fn state(&self) -> Result<State, Fatal> {
-        let json = read::get_run(&self.store, &self.machine.definitions, ORG, RUN, self.now)?.ok_or_else(no_run)?;
-        let view = RunView::read(&json).map_err(|error| Fatal(error.to_string()))?;
+        let head = self.head()?;
+        // A view has the data of all earlier moves, and only the snapshot of a work item needs them.
+        let has_items = head.steps.iter().any(|step| step.item.is_some());
+        let work_items = if has_items { self.view(head.revision, self.now)?.work_items } else { Vec::new() };
         let mut shown = BTreeMap::new();
-        for item in &view.work_items {
+        for item in &work_items {
             let number = item.id.parse::<WorkItemId>().ok().map(|id| id.number);
             shown.insert(item.id.clone(), self.actions(number)?);
         }
-        Ok(State { head: self.head()?, view, actions: self.actions(None)?, shown })
+        Ok(State { head, work_items, actions: self.actions(None)?, shown })
+    }
+
+    pub(super) fn view(&self, revision: u64, at: Timestamp) -> Result<RunView, Fatal> {
+        #[cfg(test)]
+        VIEWS.set(VIEWS.get() + 1);
+        let json = read::run_at(&self.store, &self.machine.definitions, &RunRevision { run: RUN, revision, at })?;
+        RunView::read(&json.ok_or_else(no_run)?).map_err(|error| Fatal(error.to_string()))
     }
 
     /// Returns the actions of the run, or of one of its work items.

@@ -269,3 +269,14 @@ fn a_rehearsal_refuses_what_the_rule_of_an_action_refuses() {
         assert!(refused.issues.iter().any(|found| found.contains(issue)), "{issue}: {refused:?}");
     }
 }
+
+#[test]
+fn the_moves_of_agents_build_no_view_of_the_run() {
+    let steps: Vec<_> = (0..20).map(|number| format!("{{ id: s{number}, agent: Work. }}")).collect();
+    let source = format!("---\nname: p\ndescription: d\nsteps: [{}, {{ id: z, finish: ok }}]\n---\n", steps.join(", "));
+    let mut moves = vec![json!({ "do": "start" })];
+    moves.extend(steps.iter().map(|_| json!({ "do": "submit", "summary": "Done." })));
+    shard::VIEWS.set(0);
+    assert_eq!(played(&source, &moves).outcome.as_deref(), Some("ok"));
+    assert_eq!(shard::VIEWS.get(), 1);
+}

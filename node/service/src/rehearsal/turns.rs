@@ -31,7 +31,7 @@ pub(super) fn open(process: &Process, state: &State, now: Timestamp) -> Vec<Turn
 }
 
 pub(super) fn item_of<'a>(state: &'a State, step: &str) -> Option<&'a WorkItem> {
-    state.view.work_items.iter().find(|item| item.step_id == step)
+    state.work_items.iter().find(|item| item.step_id == step)
 }
 
 fn turn(process: &Process, (step, head): (&Step, &StepHead), item: Option<&WorkItem>, now: Timestamp) -> Option<Turn> {

@@ -118,7 +118,7 @@ impl Actions {
 
     fn action(&self, number: u64) -> &RecordedAction {
         #[cfg(test)]
-        self.actions_read.update(|count| count + 1);
+        self.read_count.update(|count| count + 1);
         &self.all[&number]
     }
 }
