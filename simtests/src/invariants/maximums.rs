@@ -23,7 +23,7 @@ pub fn check_refusal(bank: &Bank, case: usize, way: Way, orders: &[Order]) {
     let run = bank.cases[case].run.id;
     let Some(maximum) = bank.policy.maximum else { violated!("{run:?} has no maximum, but refuses {orders:?}") };
     // The previous feature level counts each call. A restore also records calls that the bank never got.
-    if bank.cases[case].has_old_start || bank.cases[case].has_lost_moves {
+    if bank.cases[case].has_old_start || bank.cases[case].has_lost_moves || bank.cases[case].has_restored_intents {
         return;
     }
     // An equal order with a reference can be another action.

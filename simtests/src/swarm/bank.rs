@@ -45,6 +45,8 @@ pub struct Case {
     pub requested: Vec<Order>,
     /// Whether a restore has taken back a change of its run.
     pub has_lost_moves: bool,
+    /// Whether an agent had asked to begin a call before a restore. The restore can take its intent record for a lost call.
+    pub has_restored_intents: bool,
     /// A restore takes this part back.
     pub run: Run,
 }
@@ -321,6 +323,7 @@ impl Bank {
     pub fn go_back(&mut self, runs: &[Run], earlier: &[Entry], backup_knows_later: bool) {
         self.has_been_restored = true;
         for case in 0..self.cases.len() {
+            self.cases[case].has_restored_intents = !self.cases[case].requested.is_empty();
             let mut run = runs.get(case).cloned().unwrap_or_default();
             if run != self.cases[case].run {
                 self.mark_case(Feature::Restore, case);
