@@ -94,7 +94,7 @@ impl Parser<'_> {
                 }
                 let key = self.parse_string()?;
                 self.expect(b':', "expected `:`")?;
-                members.push((key, self.parse_value()?));
+                members.push((key.into(), self.parse_value()?));
                 if self.skip_if(b'}') {
                     break;
                 }

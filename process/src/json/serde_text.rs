@@ -1,6 +1,6 @@
 //! Serde support. Values are serialized as a string of JSON text, so that every format keeps all digits.
 
-use serde::de::Error;
+use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{DEPTH_MAX, Number, Object, Value, parse};
@@ -12,8 +12,22 @@ impl Serialize for Value {
 }
 impl<'de> Deserialize<'de> for Value {
     fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(d)?;
-        parse(text.as_bytes(), DEPTH_MAX).map_err(|e| D::Error::custom(e.message))
+        d.deserialize_str(JsonText)
+    }
+}
+
+/// Parses the text without a copy.
+struct JsonText;
+
+impl Visitor<'_> for JsonText {
+    type Value = Value;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("a string")
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<Value, E> {
+        parse(text.as_bytes(), DEPTH_MAX).map_err(|e| E::custom(e.message))
     }
 }
 impl Serialize for Object {

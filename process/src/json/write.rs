@@ -5,6 +5,8 @@ use std::fmt::{Display, Formatter, Result, Write};
 use super::plain::plain_length;
 use super::{Object, Value};
 
+const USUAL_BYTES: usize = 128;
+
 /// Writes compact JSON. Numbers keep their text, and keys keep their order.
 impl Display for Value {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
@@ -22,7 +24,7 @@ impl Display for Object {
 ///
 /// Equal values have the same canonical form, and different values have different forms.
 pub fn canonical(value: &Value) -> String {
-    let mut out = String::new();
+    let mut out = String::with_capacity(USUAL_BYTES);
     // Writing to a String cannot fail.
     let _ = write_canonical(&mut out, value);
     out

@@ -157,7 +157,10 @@ impl Loader {
         let value = match collection.content {
             Content::List { items } => Value::Array(items),
             // `finish_value` drops duplicate keys, so `from_members` cannot fail.
-            Content::Mapping { members, .. } => Object::from_members(members).map_or(Value::Null, Value::Object),
+            Content::Mapping { members, .. } => {
+                Object::from_members(members.into_iter().map(|(key, value)| (key.into(), value)).collect())
+                    .map_or(Value::Null, Value::Object)
+            }
         };
         let value = if collection.tag_valid { value } else { Value::Null };
         self.finish_value(value, collection.anchor, collection.size)

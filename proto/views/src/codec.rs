@@ -222,9 +222,7 @@ impl<T: View> View for BTreeMap<String, T> {
 
 impl Fields for Object {
     fn write_fields(self, object: &mut Object) {
-        for (name, value) in self {
-            object.set(name, value);
-        }
+        object.set_all(self);
     }
 
     fn read_fields(object: &Object) -> Result<Self, Mismatch> {
@@ -325,7 +323,7 @@ pub mod derived {
 
     pub fn write_optional<T: View + IsUnset>(object: &mut Object, name: &'static str, value: T) {
         if !value.is_unset() {
-            object.set(name, value.into_json());
+            object.set_static(name, value.into_json());
         }
     }
 

@@ -1,5 +1,7 @@
 //! Builds the run view and the result of `claim` (tools.md).
 
+use std::cell::LazyCell;
+
 use agentprocess::json::Value;
 use agentprocess::time::Timestamp;
 use quorate_proto::Claim;
@@ -20,7 +22,7 @@ use crate::store::{Fatal, Read};
 pub fn run(head: &Head, definition: &Definition, journal: &Journal, at: Timestamp) -> Result<Value, Fatal> {
     let process = &definition.process;
     let data = data::run_data(head, process, journal)?;
-    let snapshot = data::snapshot(&data);
+    let snapshot = LazyCell::new(|| data::snapshot(&data));
     let mut items: Vec<(usize, &ItemHead)> =
         head.steps.iter().enumerate().filter_map(|(i, s)| Some((i, s.item.as_ref()?))).collect();
     items.sort_by_key(|(_, item)| item.number);

@@ -71,7 +71,9 @@ fn shape(path: &TokenStream, fields: &Fields, outer: &Attributes) -> Result<Shap
         let of_type: &Type = &field.ty;
         bindings.push(quote!(#member: #variable));
         writes.push(match mode {
-            Mode::Required | Mode::Default => quote!(object.set(#name, ::quorate_views::View::into_json(#variable));),
+            Mode::Required | Mode::Default => {
+                quote!(object.set_static(#name, ::quorate_views::View::into_json(#variable));)
+            }
             Mode::Optional => quote!(::quorate_views::derived::write_optional(object, #name, #variable);),
             Mode::Flatten | Mode::Rest => quote!(::quorate_views::Fields::write_fields(#variable, object);),
             Mode::Skip => quote!(let _ = #variable;),
@@ -168,7 +170,7 @@ fn tagged_enum(input: &DeriveInput, data: &DataEnum, tag: &str, is_lenient: bool
             unknown = quote!(Ok(#read));
             unknown_lenient = read_lenient;
         } else {
-            writes.push(quote!(#pattern => { object.set(#tag, #name); #write }));
+            writes.push(quote!(#pattern => { object.set_static(#tag, #name); #write }));
             reads.push(quote!(#name => Ok(#read),));
             lenient_reads.push(quote!(#name => #read_lenient,));
             names.push(name);

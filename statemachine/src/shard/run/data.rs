@@ -1,5 +1,7 @@
 //! Run data (§3.1): its JSON, its hash, and its size.
 
+use std::fmt::{self, Write};
+
 use agentprocess::json::{self, Object, Value};
 use agentprocess::time::Timestamp;
 use agentprocess::{DataPath, Process};
@@ -49,7 +51,17 @@ pub fn bytes(head: &Head, process: &Process) -> u64 {
 
 /// Length of a value as compact JSON.
 pub fn value_bytes(value: &Value) -> u64 {
-    len(&value.to_string())
+    struct Counter(u64);
+    impl Write for Counter {
+        fn write_str(&mut self, text: &str) -> fmt::Result {
+            self.0 += len(text);
+            Ok(())
+        }
+    }
+    let mut counter = Counter(0);
+    // Counting cannot fail.
+    let _ = write!(counter, "{value}");
+    counter.0
 }
 
 pub fn inputs(journal: &Journal) -> Result<Object, Fatal> {
@@ -157,12 +169,12 @@ fn step_data(state: &StepHead, journal: &Journal) -> Result<Option<Object>, Fata
     if let Some(current) = state.current {
         entry = record_at(current.at, journal)?.into_object();
     } else if let Some(check) = state.check.escalated {
-        entry.set(views::Record::CHECK, escalation(check.at, journal)?.verdict);
+        entry.set_static(views::Record::CHECK, escalation(check.at, journal)?.verdict);
     } else if state.history.is_empty() {
         return Ok(None);
     }
     let history = state.history.iter().map(|c| record_at(c.at, journal).map(View::into_json));
-    entry.set(StepEntry::HISTORY, history.collect::<Result<Vec<_>, _>>()?);
+    entry.set_static(StepEntry::HISTORY, history.collect::<Result<Vec<_>, _>>()?);
     Ok(Some(entry))
 }
 

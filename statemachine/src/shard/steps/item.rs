@@ -104,8 +104,11 @@ pub fn work_item(
     let allowed = plan::text_of_item(Facts::stored(process, head, journal), position, item.number)?;
     let warning = if matches!(step.kind, StepKind::Approve { .. }) { lost_run(journal)? } else { String::new() };
     let mut arguments = Object::new();
-    arguments.set("runId", head.run.to_string()).set("workItemId", id.as_str()).set("snapshot", snapshot);
-    arguments.set("requestId", NEW_REQUEST_ID);
+    arguments
+        .set_static("runId", head.run.to_string())
+        .set_static("workItemId", id.as_str())
+        .set_static("snapshot", snapshot);
+    arguments.set_static("requestId", NEW_REQUEST_ID);
     let decisions = decisions(&step.kind, item.escalation.is_some()).iter().map(|name| (*name).to_owned()).collect();
     let work = step.work();
     Ok(WorkItem {
@@ -138,7 +141,10 @@ fn lost_run(journal: &Journal) -> Result<String, Fatal> {
 /// The `claim` call that claims a step.
 pub fn claim_call(head: &Head, step_id: &str) -> SuggestedCall {
     let mut arguments = Object::new();
-    arguments.set("runId", head.run.to_string()).set("stepId", step_id).set("requestId", NEW_REQUEST_ID);
+    arguments
+        .set_static("runId", head.run.to_string())
+        .set_static("stepId", step_id)
+        .set_static("requestId", NEW_REQUEST_ID);
     SuggestedCall { tool: "claim".to_owned(), arguments }
 }
 

@@ -147,8 +147,8 @@ impl ApiCall {
     /// are equal (IDEM-SAME, IDEM-IDENTITY).
     pub(crate) fn fingerprint(&self) -> [u8; 32] {
         let mut call = Object::new();
-        call.set("tool", self.tool.name()).set("kind", self.caller.kind.as_str());
-        call.set("caller", self.caller.id.as_str()).set("arguments", self.arguments.0.clone());
+        call.set_static("tool", self.tool.name()).set_static("kind", self.caller.kind.as_str());
+        call.set_static("caller", self.caller.id.as_str()).set_static("arguments", self.arguments.0.clone());
         let mut hash = Sha256::new();
         // Writing to a hash cannot fail.
         let _ = write_canonical(&mut hash, &call.into());

@@ -212,7 +212,7 @@ impl Api {
         self.guard_verdicts(&call.caller, &state, revision.run, &mut view).await?;
         self.signer(call, &self.signing_key().await?, state.at).add_to_view(&mut view);
         let mut data = Object::new();
-        data.set(ClaimAnswer::TOKEN, token);
+        data.set_static(ClaimAnswer::TOKEN, token);
         if let Value::Object(mut view) = view {
             if let Some(Value::Object(extensions)) = view.get_mut(ClaimAnswer::EXTENSIONS)
                 && let Some(Value::Object(statement)) = extensions.remove(Extensions::RECEIPT)
@@ -227,9 +227,7 @@ impl Api {
             if !call.caller.has(Grant::Journal) || call.caller.gateway().is_some() {
                 shorten_history(&mut view);
             }
-            for (key, value) in view {
-                data.set(key, value);
-            }
+            data.set_all(view);
         }
         Ok(data.into())
     }
