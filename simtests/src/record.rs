@@ -44,7 +44,7 @@ impl Record {
                 Change::Put(Table::Log, key, row) if self.log_keys.insert(key.clone()) => coverage::count_log_row(row),
                 Change::Put(Table::State, key, value) if !self.is_closed => self.observe_state(key, value),
                 Change::Put(Table::State, key, value) => observe_closed_state(key, value),
-                Change::Put(..) | Change::Delete(..) | Change::DeleteRange(..) => {}
+                Change::Put(..) | Change::Insert(_) | Change::Delete(..) | Change::DeleteRange(..) => {}
             }
         }
         run_keys::check_observed();

@@ -1,6 +1,6 @@
 //! Reads the rows that Raft stores. These types repeat those of `node/raft/src/raft/stored.rs`, whose bytes never change.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_env::engine::keys::{self, MetaKey};
@@ -97,7 +97,12 @@ pub struct Step<'a> {
     pub batch: &'a Batch,
     /// The store, still without the batch.
     pub rows: &'a Arc<Shared<Rows>>,
+    /// The changes before the batch that `rows` lacks.
+    pub buffered: &'a BufferedRows,
 }
+
+/// `None` for a deleted row.
+pub type BufferedRows = BTreeMap<(Table, Vec<u8>), Option<Vec<u8>>>;
 
 /// A row of a group's state that a batch writes or deletes.
 pub struct StateChange<'a> {
@@ -109,7 +114,14 @@ pub struct StateChange<'a> {
 
 impl Step<'_> {
     pub fn meta<T: DeserializeOwned>(&self, key: MetaKey) -> Option<T> {
-        self.rows.with(|rows| rows.latest(Table::Meta, &key.encode()).map(|row| decode(row)))
+        self.row(&(Table::Meta, key.encode()))
+    }
+
+    fn row<T: DeserializeOwned>(&self, place: &(Table, Vec<u8>)) -> Option<T> {
+        match self.buffered.get(place) {
+            Some(row) => row.as_deref().map(decode),
+            None => self.rows.with(|rows| rows.latest(place.0, &place.1).map(|row| decode(row))),
+        }
     }
 
     pub fn applied(&self, group: GroupId) -> Option<LogId> {
@@ -133,6 +145,7 @@ impl Step<'_> {
         self.batch.0.iter().filter_map(|change| {
             let (stored_key, value) = match change {
                 Change::Put(Table::State, key, value) => (key, Some(value.as_slice())),
+                Change::Insert(key) => (key, Some(&[][..])),
                 Change::Delete(Table::State, key) => (key, None),
                 Change::Put(..) | Change::Delete(..) | Change::DeleteRange(..) => return None,
             };
@@ -147,7 +160,6 @@ impl Step<'_> {
 
     /// Another row of the same state, before the batch.
     pub fn beside<T: DeserializeOwned>(&self, change: &StateChange, key: &[u8]) -> Option<T> {
-        let key = [&change.stored_key[..STATE_PREFIX_BYTES], key].concat();
-        self.rows.with(|rows| rows.latest(Table::State, &key).map(|row| decode(row)))
+        self.row(&(Table::State, [&change.stored_key[..STATE_PREFIX_BYTES], key].concat()))
     }
 }

@@ -4,25 +4,30 @@ use std::ops::Range;
 
 use agentprocess::time::Timestamp;
 use quorate_proto::{FileId, RunId, ShardedId};
+use smallvec::SmallVec;
 
-/// The initial capacity of a key in bytes. Most keys fit.
-const INITIAL_CAPACITY: usize = 96;
+/// A longer key moves to the heap. Few do.
+const INLINE_BYTES: usize = 96;
+/// A node puts the group and the generation of its state before each stored key.
+const PREFIX_BYTES: usize = 6;
 
 /// A field of a key.
-pub trait Part: Sized {
+pub trait Part {
     fn write(&self, key: Writer) -> Writer;
+}
 
+/// A field of a decoded key.
+pub trait ReadPart: Sized {
     fn read(reader: &mut Reader) -> Option<Self>;
 }
 
-#[derive(Clone, Debug)]
-pub struct Writer(Vec<u8>);
+/// The bytes of a key, or of its first parts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Writer(SmallVec<[u8; INLINE_BYTES]>);
 
 impl Writer {
     pub fn new(tag: u8) -> Self {
-        let mut bytes = Vec::with_capacity(INITIAL_CAPACITY);
-        bytes.push(tag);
-        Self(bytes)
+        Self(SmallVec::new()).byte(tag)
     }
 
     pub fn part(self, part: &impl Part) -> Self {
@@ -42,12 +47,11 @@ impl Writer {
     pub fn text(mut self, text: &str) -> Self {
         for (position, part) in text.as_bytes().split(|byte| *byte == 0).enumerate() {
             if position > 0 {
-                self.0.extend([0, 255]);
+                self.0.extend_from_slice(&[0, 255]);
             }
             self.0.extend_from_slice(part);
         }
-        self.0.extend([0, 1]);
-        self
+        self.fixed(&[0, 1])
     }
 
     /// Every key with this tag must have the same number of bytes here.
@@ -90,8 +94,14 @@ impl Writer {
         self.u16(unique.shard).fixed(&unique.random)
     }
 
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.0
+    }
+
     pub fn done(self) -> Vec<u8> {
-        self.0
+        let mut bytes = Vec::with_capacity(PREFIX_BYTES + self.0.len());
+        bytes.extend_from_slice(&self.0);
+        bytes
     }
 }
 

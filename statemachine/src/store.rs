@@ -8,6 +8,42 @@ use agentprocess::time::Timestamp;
 /// A row's key and value.
 pub type Row = (Vec<u8>, Vec<u8>);
 
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RowChange {
+    Put(Vec<u8>),
+    /// Adds an empty row under a key that has none. If the row is deleted soon, the disk needs neither change.
+    Insert,
+    Delete,
+}
+
+/// The last change of each key.
+pub type RowChanges = BTreeMap<Vec<u8>, RowChange>;
+
+impl RowChange {
+    /// The value of the row afterwards, or `None` if it is deleted.
+    pub fn value(&self) -> Option<&[u8]> {
+        match self {
+            Self::Put(value) => Some(value),
+            Self::Insert => Some(&[]),
+            Self::Delete => None,
+        }
+    }
+
+    fn into_value(self) -> Option<Vec<u8>> {
+        match self {
+            Self::Put(value) => Some(value),
+            Self::Insert => Some(Vec::new()),
+            Self::Delete => None,
+        }
+    }
+}
+
+impl From<Option<Vec<u8>>> for RowChange {
+    fn from(value: Option<Vec<u8>>) -> Self {
+        value.map_or(Self::Delete, Self::Put)
+    }
+}
+
 /// The store failed, or its data is damaged or from another build. The replica stops. This never becomes a refusal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fatal(pub String);
@@ -62,6 +98,10 @@ pub trait Read {
 /// Reads and writes one group's state.
 pub trait Store: Read {
     fn put(&mut self, key: Vec<u8>, value: Vec<u8>);
+    /// See [`RowChange::Insert`].
+    fn insert(&mut self, key: Vec<u8>) {
+        self.put(key, Vec::new());
+    }
     fn delete(&mut self, key: Vec<u8>);
     /// The remembered values, if this store keeps them.
     fn cache(&mut self) -> Option<&mut ShardCache> {
@@ -107,7 +147,7 @@ impl Store for MemoryStore {
 /// Collects writes on top of a store, to write them as one batch. Reads see them.
 pub struct Overlay<'a> {
     base: &'a dyn Read,
-    writes: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
+    changes: RowChanges,
     cache: ShardCache,
 }
 
@@ -118,12 +158,23 @@ impl<'a> Overlay<'a> {
 
     /// An overlay that starts with remembered values of the store below.
     pub fn with_cache(base: &'a dyn Read, cache: ShardCache) -> Self {
-        Self { base, writes: BTreeMap::new(), cache }
+        Self { base, changes: BTreeMap::new(), cache }
     }
 
     /// The writes in key order, where `None` deletes the key, and the remembered values after them.
     pub fn into_writes(self) -> (BTreeMap<Vec<u8>, Option<Vec<u8>>>, ShardCache) {
-        (self.writes, self.cache)
+        (self.changes.into_iter().map(|(key, change)| (key, change.into_value())).collect(), self.cache)
+    }
+
+    /// Like [`Self::into_writes`], but tells inserted rows apart.
+    pub fn into_changes(self) -> (RowChanges, ShardCache) {
+        (self.changes, self.cache)
+    }
+
+    fn note_tag(&mut self, key: &[u8]) {
+        if let Some((empty, tag)) = self.cache.empty_tags.as_mut().zip(key.first()) {
+            empty[usize::from(*tag)] = false;
+        }
     }
 }
 
@@ -132,8 +183,8 @@ impl Read for Overlay<'_> {
         if self.cache.empty_tags.as_ref().zip(key.first()).is_some_and(|(empty, tag)| empty[usize::from(*tag)]) {
             return Ok(None);
         }
-        match self.writes.get(key) {
-            Some(written) => Ok(written.clone()),
+        match self.changes.get(key) {
+            Some(change) => Ok(change.value().map(<[u8]>::to_vec)),
             None => self.base.get(key),
         }
     }
@@ -142,34 +193,62 @@ impl Read for Overlay<'_> {
         if range.start >= range.end {
             return Ok(Vec::new());
         }
-        let writes = self.writes.range(range.clone());
-        // A deletion hides at most one row of the store below: reading that many more rows is enough.
-        let deletes = writes.clone().filter(|(_, v)| v.is_none()).count();
-        let mut rows: BTreeMap<_, _> =
-            self.base.scan(range, reverse, limit.saturating_add(deletes))?.into_iter().collect();
-        for (key, value) in writes {
-            match value {
-                Some(value) => rows.insert(key.clone(), value.clone()),
-                None => rows.remove(key),
-            };
-        }
-        Ok(if reverse { rows.into_iter().rev().take(limit).collect() } else { rows.into_iter().take(limit).collect() })
+        let changes = self.changes.range::<Vec<u8>, _>(&range.start..&range.end);
+        let changes = changes.map(|(key, change)| (key.as_slice(), change.value()));
+        scan_with_changes(changes, reverse, limit, |limit| self.base.scan(range, reverse, limit))
     }
 }
 
 impl Store for Overlay<'_> {
     fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
-        if let Some((empty, tag)) = self.cache.empty_tags.as_mut().zip(key.first()) {
-            empty[usize::from(*tag)] = false;
-        }
-        self.writes.insert(key, Some(value));
+        self.note_tag(&key);
+        self.changes.insert(key, RowChange::Put(value));
+    }
+
+    fn insert(&mut self, key: Vec<u8>) {
+        debug_assert!(!matches!(self.get(&key), Ok(Some(_))), "the inserted row {key:?} exists");
+        self.note_tag(&key);
+        // After a deletion, the store below can still have the row.
+        self.changes.entry(key).and_modify(|change| *change = RowChange::Put(Vec::new())).or_insert(RowChange::Insert);
     }
 
     fn delete(&mut self, key: Vec<u8>) {
-        self.writes.insert(key, None);
+        self.changes.insert(key, RowChange::Delete);
     }
 
     fn cache(&mut self) -> Option<&mut ShardCache> {
         Some(&mut self.cache)
     }
+}
+
+/// Scans a range of a store as it would be after some changes. `changes` are those of the range in key order, where `None` deletes a row.
+/// `scan_store` gets the number of rows to read.
+pub fn scan_with_changes<'a, E>(
+    mut changes: impl DoubleEndedIterator<Item = (&'a [u8], Option<&'a [u8]>)>,
+    reverse: bool,
+    limit: usize,
+    scan_store: impl FnOnce(usize) -> Result<Vec<Row>, E>,
+) -> Result<Vec<Row>, E> {
+    let (mut first_changes, mut deletions) = (Vec::new(), 0);
+    while first_changes.len() - deletions < limit
+        && let Some((key, value)) = if reverse { changes.next_back() } else { changes.next() }
+    {
+        deletions += usize::from(value.is_none());
+        first_changes.push((key, value));
+    }
+    // A deletion hides at most one row of the store.
+    let mut stored = scan_store(limit.saturating_add(deletions))?.into_iter().peekable();
+    let mut rows = Vec::new();
+    for (key, value) in first_changes {
+        let comes_first = |(other, _): &Row| if reverse { **other > *key } else { **other < *key };
+        rows.extend(std::iter::from_fn(|| stored.next_if(comes_first)));
+        if rows.len() >= limit {
+            break;
+        }
+        stored.next_if(|(replaced, _)| **replaced == *key);
+        rows.extend(value.map(|value| (key.to_vec(), value.to_vec())));
+    }
+    rows.extend(stored);
+    rows.truncate(limit);
+    Ok(rows)
 }

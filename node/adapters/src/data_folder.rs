@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use futures_util::future::BoxFuture;
+use quorate_env::engine::buffered::{BufferLimits, Buffered};
 use quorate_env::engine::{Engine, EngineError};
 use quorate_env::volume::{Store, Volume};
 
@@ -72,7 +73,8 @@ impl Volume for DataFolder {
         Box::pin(async move {
             // After a crash, this can take long.
             let opened = tokio::task::spawn_blocking(move || Rocks::open(&path)).await;
-            Ok(Arc::new(opened.map_err(|error| EngineError::Failed(error.to_string()))??) as _)
+            let rocks = opened.map_err(|error| EngineError::Failed(error.to_string()))??;
+            Ok(Buffered::start(Arc::new(rocks), BufferLimits::default()) as _)
         })
     }
 

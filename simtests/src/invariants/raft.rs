@@ -57,12 +57,28 @@ pub fn leader(group: GroupId) -> Option<Leader> {
     GROUPS.with(|groups| Some(groups.get(&group)?.latest.last?.leader))
 }
 
+/// For a batch that a replica writes, before the buffer has it.
+pub fn check_applied(step: &Step) {
+    for change in &step.batch.0 {
+        if let Change::Put(Table::Meta, key, row) = change
+            && let id = group_of(key)
+            && *key == MetaKey::Applied(id).encode()
+        {
+            GROUPS.with(|groups| groups.entry(id).or_default().apply(step, id, decode(row)));
+        }
+    }
+}
+
+/// For a batch that reaches the disk.
 pub fn check(step: &Step) {
     let mut appended = None;
     for change in &step.batch.0 {
         let (Change::Put(table, key, _)
         | Change::Delete(table, key)
-        | Change::DeleteRange(table, std::ops::Range { start: key, .. })) = change;
+        | Change::DeleteRange(table, std::ops::Range { start: key, .. })) = change
+        else {
+            continue;
+        };
         if *table == Table::State {
             continue;
         }
@@ -77,7 +93,6 @@ pub fn check(step: &Step) {
                 with_group(&|group| group.append(step, id, &entry));
             }
             Change::Put(_, _, row) if is(MetaKey::Vote) => with_group(&|group| group.vote(step, id, decode(row))),
-            Change::Put(_, _, row) if is(MetaKey::Applied) => with_group(&|group| group.apply(step, id, decode(row))),
             Change::Put(_, _, row) if is(MetaKey::Purged) => {
                 let purged: LogId = decode(row);
                 require!(Some(purged) <= step.applied(id), "node {} purges {purged:?} of {id:?} unapplied", step.node);
@@ -92,7 +107,7 @@ pub fn check(step: &Step) {
                 let (from, applied) = (keys::log_index(key), step.applied(id).map(|last| last.index));
                 require!(from > applied, "node {} truncates applied entries of {id:?}, from {from:?}", step.node);
             }
-            Change::Put(..) | Change::Delete(..) | Change::DeleteRange(..) => {}
+            Change::Put(..) | Change::Insert(_) | Change::Delete(..) | Change::DeleteRange(..) => {}
         }
     }
 }

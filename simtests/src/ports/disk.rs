@@ -8,7 +8,10 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use quorate_cluster::cluster::bootstrap::load_identity;
-use quorate_env::engine::{Batch, Engine, EngineError, EngineRead, FlushCallback, Result, Row, StoreHealth, Table};
+use quorate_env::engine::buffered::{BufferLimits, Buffered};
+use quorate_env::engine::{
+    Batch, Change, Engine, EngineError, EngineRead, FlushCallback, Result, Row, StoreHealth, Table,
+};
 use quorate_env::volume::{Store, Volume};
 use tokio::sync::Notify;
 
@@ -16,7 +19,7 @@ use super::rows::{DAMAGE, Rows, View};
 use crate::dice::dice;
 use crate::invariants::raft;
 use crate::shared::Shared;
-use crate::stored::Step;
+use crate::stored::{BufferedRows, Step};
 use crate::world::{elapsed, world};
 
 /// Like the real store, an idle one forgets how long its flushes took.
@@ -79,8 +82,15 @@ impl Disk {
         Some(load_identity(&*engine).ok()??.node)
     }
 
+    /// The store without a buffer. It lacks the latest changes of a running node.
     pub fn engine(&self, store: Store) -> Arc<dyn Engine> {
-        Arc::new(OpenStore { disk: self.clone(), store, rows: self.rows(store), state: Arc::default() })
+        self.open_with(store, |engine| engine)
+    }
+
+    fn open_with(&self, store: Store, wrap: impl FnOnce(Arc<dyn Engine>) -> Arc<dyn Engine>) -> Arc<dyn Engine> {
+        let (rows, buffered) = (self.rows(store), Arc::default());
+        let store = OpenStore { disk: self.clone(), store, rows, buffered, state: Arc::default() };
+        Arc::new(Observed { engine: wrap(Arc::new(store.clone())), store })
     }
 
     fn rows(&self, store: Store) -> Arc<Shared<Rows>> {
@@ -105,7 +115,9 @@ impl Volume for Disk {
     }
 
     fn open(&self, store: Store) -> BoxFuture<'_, Result<Arc<dyn Engine>>> {
-        Box::pin(async move { Ok(self.engine(store)) })
+        // Each node drains at other moments, so a wrong buffer shows as a different digest.
+        let limits = BufferLimits { age: dice().ms(1, 1500), bytes: dice().of(&[2 << 10, 32 << 10, 1 << 20]) };
+        Box::pin(async move { Ok(self.open_with(store, |engine| Buffered::start(engine, limits))) })
     }
 
     fn rename(&self, from: Store, to: Store) -> anyhow::Result<()> {
@@ -126,6 +138,8 @@ struct OpenStore {
     disk: Disk,
     store: Store,
     rows: Arc<Shared<Rows>>,
+    /// What the node's buffer must have.
+    buffered: Arc<Shared<BufferedRows>>,
     state: Arc<Shared<State>>,
 }
 
@@ -152,6 +166,13 @@ impl OpenStore {
         let node = self.state.with(|state| state.node).or_else(|| self.disk.node());
         self.state.with(|state| state.node = node);
         node.unwrap_or(SINGLE_NODE)
+    }
+
+    /// Runs a check of the rules of Raft, while they hold.
+    fn check(&self, batch: &Batch, buffered: &BufferedRows, check: fn(&Step)) {
+        if self.store == Store::Current && !world().record.with(|record| record.is_closed) {
+            check(&Step { node: self.node(), batch, rows: &self.rows, buffered });
+        }
     }
 
     /// After one failure, all writes fail until the store is opened again.
@@ -206,11 +227,10 @@ impl Engine for OpenStore {
     fn write(&self, batch: Batch) -> Result<()> {
         self.current()?;
         self.check_writable()?;
-        if self.store == Store::Current {
-            world().record.with(|record| record.observe(&batch));
-            if !world().record.with(|record| record.is_closed) {
-                raft::check(&Step { node: self.node(), batch: &batch, rows: &self.rows });
-            }
+        self.check(&batch, &BufferedRows::new(), raft::check);
+        // Only appends pass the buffer without draining it.
+        if batch.0.iter().any(|change| !matches!(change, Change::Put(Table::Log, ..))) {
+            self.buffered.with(BufferedRows::clear);
         }
         self.rows.with(|rows| rows.write(batch));
         self.disk.activity.notify_waiters();
@@ -244,5 +264,59 @@ impl Engine for OpenStore {
         self.check_writable()?;
         self.rows.with(|rows| rows.flushed = rows.written);
         Ok(())
+    }
+}
+
+/// Shows the invariants each batch when a replica writes it. The disk gets the net effect of several, and later.
+struct Observed {
+    engine: Arc<dyn Engine>,
+    store: OpenStore,
+}
+
+impl EngineRead for Observed {
+    fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        self.engine.get(table, key)
+    }
+
+    fn scan(&self, table: Table, range: Range<Vec<u8>>, reverse: bool, limit: usize) -> Result<Vec<Row>> {
+        self.engine.scan(table, range, reverse, limit)
+    }
+}
+
+impl Engine for Observed {
+    fn write(&self, batch: Batch) -> Result<()> {
+        if self.store.store == Store::Current {
+            world().record.with(|record| record.observe(&batch));
+        }
+        self.store.buffered.with(|buffered| {
+            self.store.check(&batch, buffered, raft::check_applied);
+            buffered.extend(batch.0.iter().filter_map(|change| match change {
+                Change::Put(Table::Log, ..) | Change::DeleteRange(..) => None,
+                Change::Put(table, key, value) => Some(((*table, key.clone()), Some(value.clone()))),
+                Change::Insert(key) => Some(((Table::State, key.clone()), Some(Vec::new()))),
+                Change::Delete(table, key) => Some(((*table, key.clone()), None)),
+            }));
+        });
+        self.engine.write(batch)
+    }
+
+    fn flush(&self, done: FlushCallback) {
+        self.engine.flush(done);
+    }
+
+    fn flush_log(&self, done: FlushCallback) {
+        self.engine.flush_log(done);
+    }
+
+    fn health(&self) -> StoreHealth {
+        self.engine.health()
+    }
+
+    fn view(&self) -> Result<Arc<dyn EngineRead>> {
+        self.engine.view()
+    }
+
+    fn close(&self) -> Result<()> {
+        self.engine.close()
     }
 }

@@ -33,6 +33,9 @@ impl Rows {
                 Change::Put(table, key, value) => {
                     self.tables[table as usize].entry(key).or_default().push((self.written, Some(value)));
                 }
+                Change::Insert(key) => {
+                    self.tables[Table::State as usize].entry(key).or_default().push((self.written, Some(Vec::new())));
+                }
                 Change::Delete(table, key) => {
                     self.tables[table as usize].entry(key).or_default().push((self.written, None));
                 }

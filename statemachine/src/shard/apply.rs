@@ -16,7 +16,7 @@ use super::request_ids::request::{self, IdCheck};
 use super::request_ids::scheduled;
 use super::run::change::WriteBatch;
 use super::storage::definitions::Definitions;
-use super::storage::keys::{Key, rare_tags};
+use super::storage::keys::{Key, KeyRef, rare_tags};
 use super::storage::rows::{Definition, InstalledVersion, RequestRow};
 use super::submission::refused_work::{end_evaluation, record_events, record_issues};
 use super::timers::tick::{fire_timers, fire_timers_of};
@@ -183,7 +183,7 @@ fn apply_write(
             return Ok(Ok(reply));
         }
         Ok((mut writes, reply)) => {
-            let key = Key::Request { org: write.caller.org.clone(), id: write.request.clone() };
+            let key = KeyRef::Request { org: &write.caller.org, id: &write.request };
             let row = RequestRow::Recorded { fingerprint: write.fingerprint, reply: reply.clone() };
             writes.put(&key, codec::encode(&row));
             writes.apply(store);
@@ -198,9 +198,9 @@ fn apply_write(
             record_events(store, definitions, run, events, (&write.caller.id, at))?;
             refusal
         }
-        Err(CommandError::NotAccepted { run, step, issues, .. }) => {
+        Err(CommandError::NotAccepted { run, step, issues, cause, .. }) => {
             record_issues(store, definitions, (run, step), &issues, (&write.caller.id, at))?;
-            refuse::not_accepted(issues)
+            refuse::with_cause(refuse::not_accepted(issues), cause)
         }
         Err(CommandError::Unprepared(_)) => {
             Refusal::new(Code::Retry, "Do not make this call yet. Its rules have just changed. Try again.")

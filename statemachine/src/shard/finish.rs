@@ -15,6 +15,8 @@ use super::{access, actions, figures, restored, tools, webhooks};
 use crate::replay;
 use crate::store::Fatal;
 
+const USUAL_ROWS: usize = 16;
+
 /// The writes of a change: one journal row, the head, the index rows that differ, held events,
 /// notifications, and what people are told.
 pub fn finish(mut change: Change, by: &str) -> Result<WriteBatch, Fatal> {
@@ -30,6 +32,7 @@ pub fn finish(mut change: Change, by: &str) -> Result<WriteBatch, Fatal> {
     }
     let terms = super::call_index::arguments::update(&mut change)?;
     let mut writes = std::mem::take(&mut change.rows);
+    writes.0.reserve(USUAL_ROWS);
     reminders::update(&mut writes, change.before.as_ref(), &change.head);
     webhooks::messages::add(&change, change.before.as_ref(), &mut writes)?;
     if change.before.as_ref().is_some_and(|before| before.ended.is_none()) {
@@ -56,11 +59,8 @@ pub fn finish(mut change: Change, by: &str) -> Result<WriteBatch, Fatal> {
     usage::update(change.store, &mut writes, &change.head.org, (before, after))?;
     writes.put(&Key::Journal { run: change.head.run, revision }, bytes);
     writes.put(&Key::Head { run: change.head.run }, codec::encode(&change.head));
-    let old = change.before.as_ref().map_or_default(index::rows);
-    let new = index::rows(&change.head);
-    writes.0.extend(old.difference(&new).map(|key| (key.clone(), None)));
-    writes.0.extend(new.difference(&old).map(|key| (key.clone(), Some(Vec::new()))));
-    writes.0.extend(change.held_events.rows.into_writes().0);
+    index::update(change.before.as_ref(), &change.head, &mut writes);
+    writes.0.extend(change.held_events.rows.into_changes().0);
     if let Some(before) = &change.before {
         marks::update(change.store, (before, &change.head), &row.events, &mut writes)?;
         stuck::count_failures(change.store, (before, &change.head), &row.events, &mut writes)?;
@@ -68,7 +68,7 @@ pub fn finish(mut change: Change, by: &str) -> Result<WriteBatch, Fatal> {
         unawaited::update(change.store, &change.definition.process, (before, &change.head), &row.events, &mut writes)?;
         if change.head.ended.is_some() {
             tools::unreconciled::update_retention(change.store, &change.head, &mut writes)?;
-            writes.0.extend(run_keys::release(change.store, &change.head)?);
+            writes.extend(run_keys::release(change.store, &change.head)?);
         }
     } else if let Some(Event::Started(started)) = row.events.first() {
         let place = RunsKey { started: change.head.started_at, run: change.head.run };

@@ -46,7 +46,7 @@ pub(super) fn start(store: &mut dyn Store, org: &str, process: &str, gates: &Gat
 }
 
 pub(super) fn is_running(store: &dyn Read) -> Result<bool, Fatal> {
-    Ok(store.get(&Key::GateReviews.encode())?.is_some())
+    Ok(store.get(Key::GateReviews.writer().as_bytes())?.is_some())
 }
 
 /// Reviews the next runs. Returns whether more may follow.

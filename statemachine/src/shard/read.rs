@@ -2,8 +2,6 @@
 //!
 //! Before the server reads runs or work, it calls [`due`], and proposes a `Tick` if a timer is due (TIMER-LATE).
 
-use std::collections::BTreeMap;
-
 use agentprocess::json::Value;
 use agentprocess::time::Timestamp;
 use quorate_proto::{Caller, Claim, RunId, RunRevision};
@@ -17,7 +15,7 @@ use super::storage::keys::{Key, Tag};
 use super::storage::ranges::timer_range;
 use super::view;
 use crate::replay;
-use crate::store::{Fatal, Read};
+use crate::store::{Fatal, Read, RowChanges};
 
 pub use super::lists::list::{run_inputs, runs_page};
 pub use super::people::closed_item::closed_item;
@@ -123,19 +121,13 @@ pub fn next_tick(store: &dyn Read) -> Result<Option<Timestamp>, Fatal> {
     Ok(times.into_iter().chain(at_once).min())
 }
 
-/// When the earliest `Tick` is needed because of these writes.
-pub fn first_tick_in(writes: &BTreeMap<Vec<u8>, Option<Vec<u8>>>) -> Option<Timestamp> {
-    let has_backfill = writes.range(readers::backfills()).any(|(_, value)| value.is_some());
-    if has_backfill
-        || [Key::Reindex, Key::CallBackfill, Key::GateReviews]
-            .iter()
-            .any(|key| writes.get(&key.encode()).is_some_and(Option::is_some))
-    {
+/// When the earliest `Tick` is needed because of these changes.
+pub fn first_tick_in(changes: &RowChanges) -> Option<Timestamp> {
+    let first = |tag: Tag| tag.among(changes).find(|(_, change)| change.value().is_some());
+    if [Tag::ReaderBackfill, Tag::Reindex, Tag::CallBackfill, Tag::GateReviews].into_iter().find_map(first).is_some() {
         return Some(Timestamp(0));
     }
-    let first = |range| writes.range::<Vec<u8>, _>(range).find(|(_, value)| value.is_some());
-    let keys = [first(Tag::Timer.all()), first(Tag::Reminder.all()), first(Tag::FileExpiry.all())];
-    keys.into_iter().flatten().filter_map(|(key, _)| tick_at(key)).min()
+    [Tag::Timer, Tag::Reminder, Tag::FileExpiry].into_iter().filter_map(|tag| tick_at(first(tag)?.0)).min()
 }
 
 fn tick_at(key: &[u8]) -> Option<Timestamp> {

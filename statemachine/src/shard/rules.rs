@@ -8,7 +8,7 @@ use quorate_proto::tools::ToolRules;
 use serde::{Deserialize, Serialize};
 
 use super::storage::decoded_rows::DecodedRows;
-use super::storage::keys::{Key, Tag};
+use super::storage::keys::{Key, KeyRef, Tag};
 use super::storage::read;
 use crate::key_bytes::{Writer, range};
 use crate::store::{Fatal, Read};
@@ -63,18 +63,16 @@ pub fn lacks(store: &dyn Read, wanted: &InstallRules) -> Result<bool, Fatal> {
 
 /// Returns a process's gates. They have their own row, so that a change of a run reads no other rules.
 pub(crate) fn gates(store: &dyn Read, org: &str, process: &str) -> Result<Gates, Fatal> {
-    Ok(read::row(store, &Key::Gates { org: org.to_owned(), process: process.to_owned() })?.unwrap_or_default())
+    Ok(read::row(store, &KeyRef::Gates { org, process })?.unwrap_or_default())
 }
 
 /// Returns a process's tool rules. They have their own row, so that a claim reads no other rules.
 pub(crate) fn tools(store: &dyn Read, org: &str, process: &str) -> Result<Arc<ToolRules>, Fatal> {
-    let key = Key::ToolRules { org: org.to_owned(), process: process.to_owned() };
-    Ok(TOOL_RULES.read::<ToolRules>(store, &key)?.unwrap_or_default())
+    TOOL_RULES.read::<ToolRules>(store, &KeyRef::ToolRules { org, process })
 }
 
 pub(super) fn row(store: &dyn Read, org: &str, process: &str) -> Result<SharedRules, Fatal> {
-    let key = Key::Rules { org: org.to_owned(), process: process.to_owned() };
-    Ok(RULES.read::<RulesRow>(store, &key)?.unwrap_or_default())
+    RULES.read::<RulesRow>(store, &KeyRef::Rules { org, process })
 }
 
 /// `entry` gets the organization, the process and its rules.

@@ -2,7 +2,7 @@
 //!
 //! A work list is a range of index rows. So a new row is new work for all callers who read that range.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use quorate_proto::{Caller, RunId, codec};
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ use super::run::timer::TimerKind;
 use super::steps::work;
 use super::storage::index;
 use super::storage::keys::{Key, Tag};
-use crate::store::Fatal;
+use crate::store::{Fatal, RowChange, RowChanges};
 
 /// Length of the place of a step, at the end of a work list's keys.
 const PLACE_BYTES: usize = 24;
@@ -50,16 +50,16 @@ impl Topic {
     }
 }
 
-/// The runs that these writes change, and the work lists to which they add work. A step that becomes overdue counts as
+/// The runs that these rows change, and the work lists to which they add work. A step that becomes overdue counts as
 /// new work.
-pub fn topics_in(writes: &BTreeMap<Vec<u8>, Option<Vec<u8>>>) -> Result<BTreeSet<Topic>, Fatal> {
-    let added = |range| writes.range::<Vec<u8>, _>(range).filter(|(_, value)| value.is_some()).map(|(key, _)| key);
-    let heads = added(Tag::Head.all()).map(|key| Topic::of(key));
-    let work = added(Tag::Ready.all().start..Tag::Item.all().end).filter_map(|key| Topic::work_list(key));
+pub fn topics_in(changes: &RowChanges) -> Result<BTreeSet<Topic>, Fatal> {
+    let added = |tag: Tag| tag.among(changes).filter(|(_, change)| change.value().is_some()).map(|(key, _)| key);
+    let heads = added(Tag::Head).map(|key| Topic::of(key));
+    let work = added(Tag::Ready).chain(added(Tag::Item)).filter_map(|key| Topic::work_list(key));
     let mut topics: BTreeSet<_> = heads.chain(work).collect();
-    for (key, _) in writes.range(Tag::Timer.all()).filter(|(_, value)| value.is_none()) {
+    for (key, _) in Tag::Timer.among(changes).filter(|(_, change)| change.value().is_none()) {
         if let Some(Key::Timer { run, position, kind: TimerKind::Due, .. }) = Key::decode(key)
-            && let Some(Some(head)) = writes.get(&Key::Head { run }.encode())
+            && let Some(RowChange::Put(head)) = changes.get(Key::Head { run }.writer().as_bytes())
         {
             let head: Head = codec::decode(head)?;
             let is_overdue = head.steps.get(position as usize).is_some_and(|step| step.overdue_notified);

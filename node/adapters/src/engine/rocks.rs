@@ -142,8 +142,12 @@ fn get(database: &DB, options: &ReadOptions, table: Table, key: &[u8]) -> Result
 
 fn new_keys(batch: &Batch, family: ColumnFamily) -> impl Iterator<Item = &[u8]> {
     batch.0.iter().filter_map(move |change| {
-        let Change::Put(table, key, _) = change else { return None };
-        (ColumnFamily::of(*table, key) == family).then_some(key.as_slice())
+        let (table, key) = match change {
+            Change::Put(table, key, _) => (*table, key),
+            Change::Insert(key) => (Table::State, key),
+            Change::Delete(..) | Change::DeleteRange(..) => return None,
+        };
+        (ColumnFamily::of(table, key) == family).then_some(key.as_slice())
     })
 }
 
@@ -172,6 +176,9 @@ impl Engine for Rocks {
                 match change {
                     Change::Put(table, key, value) => {
                         writes.put_cf(ColumnFamily::of(table, &key).handle(database)?, key, value);
+                    }
+                    Change::Insert(key) => {
+                        writes.put_cf(ColumnFamily::of(Table::State, &key).handle(database)?, key, []);
                     }
                     Change::Delete(table, key) => {
                         writes.delete_cf(ColumnFamily::of(table, &key).handle(database)?, key);

@@ -100,9 +100,7 @@ impl MetaKey {
 }
 
 pub fn log(group: GroupId, index: u64) -> Vec<u8> {
-    let mut key = group_bytes(group).to_vec();
-    key.extend(index.to_be_bytes());
-    key
+    [&group_bytes(group)[..], &index.to_be_bytes()].concat()
 }
 
 pub fn log_index(key: &[u8]) -> Option<u64> {
@@ -116,14 +114,17 @@ pub fn log_range(group: GroupId, start: u64, end: Option<u64>) -> Range<Vec<u8>>
 }
 
 pub fn state_prefix(group: GroupId, generation: u32) -> Vec<u8> {
-    let mut prefix = group_bytes(group).to_vec();
-    prefix.extend(generation.to_be_bytes());
-    prefix
+    [&group_bytes(group)[..], &generation.to_be_bytes()].concat()
 }
 
 /// Whether this row of the state belongs to a queue. Only shards have queues: the catalog uses the same tags for other rows.
 pub fn is_in_queue(key: &[u8]) -> bool {
     !key.starts_with(&group_bytes(GroupId::Catalog)) && key.get(TAG).is_some_and(|tag| shard::keys::is_queue(*tag))
+}
+
+/// Whether this is the [`MetaKey::Applied`] of a shard.
+pub(super) fn is_applied_of_shard(key: &[u8]) -> bool {
+    matches!(*key, [first, second, b'a'] if ![NO_GROUP, group_bytes(GroupId::Catalog)].contains(&[first, second]))
 }
 
 /// Whether all state keys in the range have the same tag.

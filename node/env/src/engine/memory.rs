@@ -1,4 +1,4 @@
-//! In-memory engine for tests and the simulation, without threads and files. It can simulate a crash.
+//! In-memory engine for tests, without threads and files. It can simulate a crash.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -60,6 +60,9 @@ impl Rows {
             match change {
                 Change::Put(table, key, value) => {
                     self.map_mut(*table).insert(key.clone(), value.clone());
+                }
+                Change::Insert(key) => {
+                    self.map_mut(Table::State).insert(key.clone(), Vec::new());
                 }
                 Change::Delete(table, key) => {
                     self.map_mut(*table).remove(key);

@@ -1,6 +1,6 @@
 //! The ordered key-value store of a node: Raft logs, states and Raft metadata of all its groups.
 //!
-//! There are two engines with the same tests: `rocks` for production, [`memory`] for tests and the simulation.
+//! There are two engines with the same tests: `rocks` for production, [`memory`] for tests. A node has [`buffered`] in front of its engine.
 //!
 //! Writes are visible at once, and durable after the next flush. A crash loses only the last batches, never one from
 //! the middle. So only log entries and votes wait for a flush. Lost changes of a state are recovered by applying the
@@ -10,6 +10,9 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub mod buffered;
+#[cfg(test)]
+mod buffered_tests;
 pub mod keys;
 pub mod memory;
 
@@ -53,6 +56,8 @@ pub struct StoreHealth {
 pub enum Change {
     /// Stores a value under a key.
     Put(Table, Vec<u8>, Vec<u8>),
+    /// Adds an empty row of a state under a key that has no row.
+    Insert(Vec<u8>),
     Delete(Table, Vec<u8>),
     DeleteRange(Table, Range<Vec<u8>>),
 }
@@ -74,7 +79,7 @@ impl Batch {
     pub fn bytes(&self) -> u64 {
         let bytes = |change: &Change| match change {
             Change::Put(_, key, value) => key.len() + value.len(),
-            Change::Delete(_, key) => key.len(),
+            Change::Insert(key) | Change::Delete(_, key) => key.len(),
             Change::DeleteRange(_, range) => range.start.len() + range.end.len(),
         };
         self.0.iter().map(bytes).map(|bytes| bytes as u64).sum()
@@ -153,6 +158,11 @@ pub trait Engine: EngineRead + 'static {
 
     /// Calls `done` when everything written so far is durable, or the flush has failed. Concurrent calls share one.
     fn flush(&self, done: FlushCallback);
+
+    /// Like [`Self::flush`], but only the writes to logs must be durable.
+    fn flush_log(&self, done: FlushCallback) {
+        self.flush(done);
+    }
 
     fn health(&self) -> StoreHealth {
         StoreHealth::default()

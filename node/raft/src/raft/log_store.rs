@@ -202,7 +202,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             cache.push(bytes, entry);
         }
         drop(cache);
-        self.engine.flush(Box::new(move |result| callback.io_completed(result.map_err(io::Error::from))));
+        self.engine.flush_log(Box::new(move |result| callback.io_completed(result.map_err(io::Error::from))));
         Ok(())
     }
 

@@ -35,13 +35,13 @@ impl CachedRangeStart {
         self.range.end = end;
     }
 
-    fn update(&mut self, key: &[u8], value: Option<&Vec<u8>>) {
+    fn update(&mut self, key: &[u8], value: Option<&[u8]>) {
         if key < &*self.range.start || &*self.range.end <= key {
             return;
         }
         match value {
             None => drop(self.keys.remove(key)),
-            Some(value) if value.is_empty() => drop(self.keys.insert(key.to_vec())),
+            Some([]) => drop(self.keys.insert(key.to_vec())),
             Some(_) => self.cut(key.to_vec()),
         }
         if let Some(last) = self.keys.last().filter(|_| self.keys.len() > FRONT_ROWS) {
@@ -63,13 +63,13 @@ impl Default for RowCache {
 
 impl RowCache {
     /// Updates a cached row. `None` deletes it.
-    pub(super) fn update(&self, key: &[u8], value: Option<&Vec<u8>>) {
+    pub(super) fn update(&self, key: &[u8], value: Option<&[u8]>) {
         for front in lock(&self.fronts).iter_mut() {
             front.update(key, value);
         }
         let slot = &mut lock(&self.slots)[slot_of(key)];
         if let Some((key, _)) = slot.take_if(|(cached, _)| cached == key) {
-            *slot = fits(&key, value).then(|| (key, value.cloned()));
+            *slot = fits(&key, value).then(|| (key, value.map(<[u8]>::to_vec)));
         }
     }
 }
@@ -82,8 +82,8 @@ fn slot_of(key: &[u8]) -> usize {
     crc32c::crc32c(key) as usize % SLOTS
 }
 
-fn fits(key: &[u8], value: Option<&Vec<u8>>) -> bool {
-    key.len() + value.map_or(0, Vec::len) <= ROW_BYTES_MAX
+fn fits(key: &[u8], value: Option<&[u8]>) -> bool {
+    key.len() + value.map_or(0, <[u8]>::len) <= ROW_BYTES_MAX
 }
 
 pub(super) struct CachedRows<'a> {
@@ -98,7 +98,7 @@ impl Read for CachedRows<'_> {
             return Ok(value.clone());
         }
         let value = self.rows.get(key)?;
-        if fits(key, value.as_ref()) {
+        if fits(key, value.as_deref()) {
             *slot = Some((key.to_vec(), value.clone()));
         }
         Ok(value)
@@ -147,7 +147,7 @@ mod tests {
         for key in (0..2 * SLOTS).map(usize::to_be_bytes) {
             assert_eq!(CachedRows { rows: &rows, cache: &cache }.get(&key), Ok(None));
             for value in &values {
-                cache.update(&key, value.as_ref());
+                cache.update(&key, value.as_deref());
                 match value {
                     Some(value) => rows.put(key.to_vec(), value.clone()),
                     None => rows.delete(key.to_vec()),
@@ -170,7 +170,7 @@ mod tests {
             // From a few rows to more than a front holds, with and without values.
             let is_put = next(8) <= [0, 6, 2, 7][round / 5000];
             let (key, value) = (vec![next(120)], is_put.then(|| vec![1; usize::from(next(60) == 0)]));
-            cache.update(&key, value.as_ref());
+            cache.update(&key, value.as_deref());
             match value {
                 Some(value) => rows.put(key, value),
                 None => rows.delete(key),

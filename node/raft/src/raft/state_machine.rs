@@ -222,9 +222,9 @@ impl StateMachineStore {
             let response = apply_entry(&self.machine, &mut overlay, &mut applied, &entry)?;
             responses.extend(responder.map(|responder| (responder, response)));
         }
-        let (writes, cache) = overlay.into_writes();
-        for (key, value) in &writes {
-            self.row_cache.update(key, value.as_ref());
+        let (writes, cache) = overlay.into_changes();
+        for (key, change) in &writes {
+            self.row_cache.update(key, change.value());
         }
         let timer = first_tick_in(&writes).map_or(i64::MAX, |first| first.0);
         let topics = if let GroupId::Shard(_) = self.group { topics_in(&writes)? } else { BTreeSet::new() };

@@ -4,9 +4,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use quorate_env::engine::keys::{self, MetaKey};
-use quorate_env::engine::{Batch, EngineRead, Table};
+use quorate_env::engine::{Batch, Change, EngineRead, Table};
 use quorate_proto::{GroupId, codec};
-use quorate_statemachine::store::{Fatal, Read, Row};
+use quorate_statemachine::store::{Fatal, Read, Row, RowChange};
+use smallvec::SmallVec;
 
 use super::stored;
 use super::type_config::{LogId, Membership, name};
@@ -59,25 +60,21 @@ impl StateRows {
         Ok((Self::new(view, group, applied.generation), applied))
     }
 
-    fn key(&self, key: &[u8]) -> Vec<u8> {
-        [self.prefix.as_slice(), key].concat()
+    /// Most keys have room for the prefix.
+    fn with_prefix(&self, mut key: Vec<u8>) -> Vec<u8> {
+        key.splice(..0, self.prefix.iter().copied());
+        key
     }
 
-    /// Adds writes of the state machine to a batch. `None` deletes a key.
-    pub(crate) fn write(&self, batch: &mut Batch, writes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>) {
+    /// Adds writes of the state machine to a batch.
+    pub(crate) fn write(&self, batch: &mut Batch, writes: impl IntoIterator<Item = (Vec<u8>, impl Into<RowChange>)>) {
         let writes = writes.into_iter();
         batch.0.reserve(writes.size_hint().0 + 1);
-        for (mut key, value) in writes {
-            // Most keys have room for the prefix.
-            let length = key.len();
-            key.resize(length + self.prefix.len(), 0);
-            key.copy_within(..length, self.prefix.len());
-            key[..self.prefix.len()].copy_from_slice(&self.prefix);
-            match value {
-                Some(value) => batch.put(Table::State, key, value),
-                None => batch.delete(Table::State, key),
-            }
-        }
+        batch.0.extend(writes.map(|(key, change)| match change.into() {
+            RowChange::Put(value) => Change::Put(Table::State, self.with_prefix(key), value),
+            RowChange::Insert => Change::Insert(self.with_prefix(key)),
+            RowChange::Delete => Change::Delete(Table::State, self.with_prefix(key)),
+        }));
     }
 }
 
@@ -89,11 +86,13 @@ impl std::fmt::Debug for StateRows {
 
 impl Read for StateRows {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fatal> {
-        Ok(self.engine.get(Table::State, &self.key(key))?)
+        let mut stored_key = SmallVec::<[u8; 128]>::from_slice(&self.prefix);
+        stored_key.extend_from_slice(key);
+        Ok(self.engine.get(Table::State, &stored_key)?)
     }
 
     fn scan(&self, range: Range<Vec<u8>>, reverse: bool, limit: usize) -> Result<Vec<Row>, Fatal> {
-        let range = self.key(&range.start)..self.key(&range.end);
+        let range = self.with_prefix(range.start)..self.with_prefix(range.end);
         let mut rows = self.engine.scan(Table::State, range, reverse, limit)?;
         for (key, _) in &mut rows {
             key.drain(..self.prefix.len());

@@ -266,7 +266,8 @@ pub fn check_topics(
     let (old_rows, new_rows) = (rows(old_store), rows(&world.store));
     let deleted = old_rows.keys().filter(|key| !new_rows.contains_key(*key)).map(|key| (key.clone(), None));
     let changed = new_rows.iter().filter(|(key, value)| old_rows.get(*key) != Some(*value));
-    let writes = changed.map(|(key, value)| (key.clone(), Some(value.clone()))).chain(deleted).collect();
+    let writes = changed.map(|(key, value)| (key.clone(), Some(value.clone()))).chain(deleted);
+    let writes = writes.map(|(key, value)| (key, value.into())).collect();
     let topics = topics_in(&writes).unwrap();
     let overdue = |state: &State| -> BTreeSet<_> {
         let steps = state.runs.iter().flat_map(|(head, _, process)| {

@@ -121,7 +121,7 @@ fn limited(store: &dyn Read, org: &str) -> Result<BTreeMap<String, Access>, Fata
 
 /// The processes with rows in an index whose keys continue with the name of a process. Reads one row of each.
 pub(crate) fn processes_in(store: &dyn Read, index: &Writer) -> Result<Vec<String>, Fatal> {
-    let length = index.clone().done().len();
+    let length = index.as_bytes().len();
     let mut found: Vec<String> = Vec::new();
     loop {
         let after = found.last().map(|last| index.clone().text(last));

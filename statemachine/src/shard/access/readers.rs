@@ -115,7 +115,7 @@ pub(crate) fn is_intact(store: &dyn Read, head: &Head) -> Result<bool, Fatal> {
     Ok(participants == from_journal(store, head, &mut 0)?)
 }
 
-pub(crate) fn backfills() -> Range<Vec<u8>> {
+fn backfills() -> Range<Vec<u8>> {
     Tag::ReaderBackfill.all()
 }
 

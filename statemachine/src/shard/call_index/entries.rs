@@ -164,7 +164,7 @@ pub(crate) fn is_possible(row: &JournalRow) -> bool {
 }
 
 pub(crate) fn exists(store: &dyn Read, run: RunId, revision: u64) -> Result<bool, Fatal> {
-    Ok(store.get(&Key::CallEntry { run, revision }.encode())?.is_some())
+    Ok(store.get(Key::CallEntry { run, revision }.writer().as_bytes())?.is_some())
 }
 
 /// Adds the fields of a journal row's entry, if it is one about a call.

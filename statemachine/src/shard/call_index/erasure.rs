@@ -46,11 +46,11 @@ pub(crate) fn keep_entries(store: &mut dyn Store, head: &Head) -> Result<(), Fat
 
 /// Whether the entry of a deleted run stays in the audit log.
 pub(crate) fn is_kept(store: &dyn Read, run: RunId, revision: u64) -> Result<bool, Fatal> {
-    Ok(store.get(&Key::ErasedRun { run }.encode())?.is_some() && entries::exists(store, run, revision)?)
+    Ok(store.get(Key::ErasedRun { run }.writer().as_bytes())?.is_some() && entries::exists(store, run, revision)?)
 }
 
 fn is_anonymous(store: &dyn Read, run: RunId) -> Result<bool, Fatal> {
-    Ok(store.get(&Key::ErasedRun { run }.encode())?.is_some_and(|value| value == ANONYMOUS))
+    Ok(store.get(Key::ErasedRun { run }.writer().as_bytes())?.is_some_and(|value| value == ANONYMOUS))
 }
 
 /// What is left of an entry of a deleted run.

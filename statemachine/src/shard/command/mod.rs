@@ -44,7 +44,7 @@ use super::run::change::{Change, WriteBatch};
 use super::run::event::{ToolEvent, WriteInfo};
 use super::run::head::{Head, StepHead};
 use super::storage::definitions::Definitions;
-use super::storage::keys::Key;
+use super::storage::keys::KeyRef;
 use super::storage::rows::FileRow;
 use super::{access, audit, read, rules};
 use crate::rights;
@@ -177,7 +177,7 @@ impl<'a> WriteCall<'a> {
         let aliases = four_eyes::new_aliases(&change, self.write)?;
         let mut writes = finish(change, &caller.id)?;
         if let Some(aliases) = aliases {
-            writes.put(&Key::Aliases { run, id: caller.id.clone() }, quorate_proto::codec::encode(&aliases));
+            writes.put(&KeyRef::Aliases { run, id: &caller.id }, quorate_proto::codec::encode(&aliases));
         }
         if caller.kind == CallerKind::Human {
             let person = caller.person.as_ref().unwrap_or(&caller.id);

@@ -18,7 +18,7 @@ const FILES_MAX: usize = 2000;
 pub(crate) fn attach(store: &dyn Read, run: RunId, files: &[FileId], writes: &mut WriteBatch) -> Result<(), Fatal> {
     let mut new = Vec::new();
     for file in files {
-        if store.get(&Key::FileUse { file: *file, run }.encode())?.is_none() {
+        if store.get(Key::FileUse { file: *file, run }.writer().as_bytes())?.is_none() {
             new.push(*file);
         }
     }
@@ -34,7 +34,7 @@ pub(crate) fn attach(store: &dyn Read, run: RunId, files: &[FileId], writes: &mu
 
 /// Attaches a comment's file to a run, even beyond the limit.
 pub(crate) fn attach_always(store: &dyn Read, run: RunId, file: FileId, writes: &mut WriteBatch) -> Result<(), Fatal> {
-    if store.get(&Key::FileUse { file, run }.encode())?.is_none() {
+    if store.get(Key::FileUse { file, run }.writer().as_bytes())?.is_none() {
         writes.put(&Key::FileUse { file, run }, Vec::new());
         writes.put(&Key::AttachedFile { run, file }, Vec::new());
     }

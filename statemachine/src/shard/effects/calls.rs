@@ -200,7 +200,7 @@ impl Calls {
 
     /// The latest calls of the step.
     pub(crate) fn of_step(store: &dyn Read, run: RunId, position: u32) -> Result<Self, Fatal> {
-        Self::decode(run, position, store.get(&Key::ToolCalls { run, position }.encode())?.as_deref())
+        Self::decode(run, position, store.get(Key::ToolCalls { run, position }.writer().as_bytes())?.as_deref())
     }
 
     /// The calls that include the one with this number, if it exists.
@@ -217,15 +217,13 @@ impl Calls {
     /// The rows of calls in a batch, each in its last form.
     pub(crate) fn in_batch(writes: &WriteBatch) -> Result<Vec<Self>, Fatal> {
         let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
-        for (key, value) in writes.0.iter().rev() {
+        for (key, change) in writes.0.iter().rev() {
             if (Tag::ToolCalls.starts(key) || Tag::PastCalls.starts(key))
                 && seen.insert(key)
                 && let Some(Key::ToolCalls { run, position } | Key::PastCalls { run, position, .. }) = Key::decode(key)
             {
-                found.push(Self {
-                    is_past: Tag::PastCalls.starts(key),
-                    ..Self::decode(run, position, value.as_deref())?
-                });
+                found
+                    .push(Self { is_past: Tag::PastCalls.starts(key), ..Self::decode(run, position, change.value())? });
             }
         }
         Ok(found)

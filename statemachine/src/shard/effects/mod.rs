@@ -62,7 +62,7 @@ pub(crate) fn event(step: u32, event: ToolEvent) -> Event {
 
 /// Deletes the rows about the calls and actions of a run that is deleted.
 pub(crate) fn forget_run(store: &mut dyn Store, run: RunId) -> Result<(), Fatal> {
-    let has_plan = store.get(&Key::Plan { run }.encode())?.is_some();
+    let has_plan = store.get(Key::Plan { run }.writer().as_bytes())?.is_some();
     let of_plan = [Tag::Plan, Tag::Action, Tag::ActionNumber, Tag::PastCalls].into_iter().filter(|_| has_plan);
     for tag in of_plan.chain([Tag::CallSecrets, Tag::ToolCalls]) {
         for (key, _) in store.scan(range(tag.prefix().run(run), None), false, usize::MAX)? {

@@ -69,7 +69,7 @@ fn stored(store: &dyn Read, id: &UseId) -> Result<Option<UseRow>, Fatal> {
 /// The last shard that has the counter. Homes move only to shards with higher numbers.
 fn holder<S: Store>(shards: &[&mut S], counter: &CounterId) -> Result<Option<usize>, Fatal> {
     for (number, shard) in shards.iter().enumerate().rev() {
-        if shard.get(&Key::Counter { counter: counter.clone() }.encode())?.is_some() {
+        if shard.get(Key::Counter { counter: counter.clone() }.writer().as_bytes())?.is_some() {
             return Ok(Some(number));
         }
     }

@@ -12,7 +12,7 @@ use quorate_proto::pauses::PauseScope;
 use quorate_proto::{Caller, Refusal, codec};
 use serde::{Deserialize, Serialize};
 
-use super::storage::keys::{Key, Tag};
+use super::storage::keys::{Key, KeyRef, Tag};
 use super::storage::read;
 use super::{refuse, rules};
 use crate::store::{Fatal, Read};
@@ -27,7 +27,7 @@ pub struct ShardPauses {
 }
 
 pub fn get(store: &dyn Read, org: &str) -> Result<ShardPauses, Fatal> {
-    Ok(read::row(store, &Key::WritePauses { org: org.to_owned() })?.unwrap_or_default())
+    Ok(read::row(store, &KeyRef::WritePauses { org })?.unwrap_or_default())
 }
 
 /// Returns the shard's pauses, by organization.

@@ -31,7 +31,7 @@ use crate::shard::run::gates::why_needed;
 use crate::shard::run::head::{Head, position};
 use crate::shard::run::journal::Journal;
 use crate::shard::storage::definitions::Definitions;
-use crate::shard::storage::keys::{Key, Tag};
+use crate::shard::storage::keys::{Key, KeyRef, Tag};
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read, Store};
 
@@ -318,9 +318,8 @@ pub(crate) fn new_aliases(change: &Change, write: &Write) -> Result<Option<Vec<S
 
 /// Four-eyes rules compare approvers with other people, and so does the audit entry of a call.
 fn compares_approvers(store: &dyn Read, head: &Head) -> Result<bool, Fatal> {
-    let has_tool_rules =
-        || store.get(&Key::ToolRules { org: head.org.clone(), process: head.process.clone() }.encode());
-    let has_gates = || store.get(&Key::Gates { org: head.org.clone(), process: head.process.clone() }.encode());
+    let has_tool_rules = || store.get(KeyRef::ToolRules { org: &head.org, process: &head.process }.writer().as_bytes());
+    let has_gates = || store.get(KeyRef::Gates { org: &head.org, process: &head.process }.writer().as_bytes());
     Ok(store.get(&key(&head.org, &head.process))?.is_some()
         || ((has_tool_rules()?.is_some() || has_gates()?.is_some()) && replay::ALIASES_FOR_CALLS.applies(store)?))
 }

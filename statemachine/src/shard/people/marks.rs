@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::shard::run::change::WriteBatch;
 use crate::shard::run::event::Event;
 use crate::shard::run::head::{Head, position};
-use crate::shard::storage::keys::Key;
+use crate::shard::storage::keys::{Key, KeyRef};
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
@@ -35,7 +35,7 @@ pub(crate) fn get(store: &dyn Read, head: &Head, step: StepIndex) -> Result<Mark
 }
 
 pub(crate) fn at(store: &dyn Read, org: &str, WorkKey { run, position, .. }: WorkKey) -> Result<Marks, Fatal> {
-    Ok(read::row(store, &Key::ItemMarks { org: org.to_owned(), run, position })?.unwrap_or_default())
+    Ok(read::row(store, &KeyRef::ItemMarks { org, run, position })?.unwrap_or_default())
 }
 
 /// Stores a work item's marks, and adds it to the list of stuck items or removes it.

@@ -9,7 +9,7 @@ use quorate_proto::shard::Write;
 use quorate_proto::{Attempt, Reply, RequestCommand, RequestIdStatus, RequestReply, Reservation, codec};
 
 use super::homes;
-use crate::shard::storage::keys::Key;
+use crate::shard::storage::keys::{Key, KeyRef};
 use crate::shard::storage::ranges::fence_ages;
 use crate::shard::storage::read;
 use crate::shard::storage::rows::{Fences, RequestRow};
@@ -223,8 +223,8 @@ pub(crate) fn next_number(store: &mut dyn Store) -> Result<u64, Fatal> {
     Ok(number)
 }
 
-fn request_key(org: &str, id: &str) -> Key {
-    Key::Request { org: org.to_owned(), id: id.to_owned() }
+fn request_key<'a>(org: &'a str, id: &'a str) -> KeyRef<'a> {
+    KeyRef::Request { org, id }
 }
 
 fn fence_key(org: &str, id: &str) -> Key {

@@ -212,7 +212,7 @@ impl Shard<'_> {
     /// A recovered node can have rows that the cluster never committed, so this looks for the last row that both have.
     fn lost_rows(&self, own: Option<&Head>, later: &Head) -> Result<Vec<JournalRow>, Fatal> {
         let mut shared = own.map_or(0, |own| own.revision.min(later.revision));
-        let row = |store: &dyn Read, revision| store.get(&Key::Journal { run: later.run, revision }.encode());
+        let row = |store: &dyn Read, revision| store.get(Key::Journal { run: later.run, revision }.writer().as_bytes());
         while shared > 0 && row(self.restored, shared)? != row(self.later, shared)? {
             shared -= 1;
         }

@@ -3,7 +3,7 @@
 use super::event::{Event, Record};
 use super::head::{Head, Pointer};
 use super::journal::Journal;
-use crate::shard::storage::keys::Key;
+use crate::shard::storage::keys::KeyRef;
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
@@ -16,6 +16,6 @@ pub(crate) fn actor(journal: &Journal, completion: Pointer) -> Result<Option<Str
 }
 
 pub(crate) fn names_of(store: &dyn Read, head: &Head, id: &str) -> Result<Vec<String>, Fatal> {
-    let aliases: Option<Vec<String>> = read::row(store, &Key::Aliases { run: head.run, id: id.to_owned() })?;
+    let aliases: Option<Vec<String>> = read::row(store, &KeyRef::Aliases { run: head.run, id })?;
     Ok([id.to_owned()].into_iter().chain(aliases.unwrap_or_default()).collect())
 }

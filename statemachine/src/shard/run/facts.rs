@@ -12,7 +12,8 @@ use super::event::{Event, Record};
 use super::head::Head;
 use super::journal::Journal;
 use crate::gates::following;
-use crate::shard::storage::keys::Key;
+use crate::key_bytes::Part;
+use crate::shard::storage::keys::ShardKey;
 use crate::shard::storage::read;
 use crate::store::{Fatal, Read};
 
@@ -44,11 +45,11 @@ impl<'a> Facts<'a> {
         self.journal.store
     }
 
-    pub(crate) fn written(self, key: &Key) -> Option<&'a [u8]> {
+    pub(crate) fn written(self, key: &ShardKey<impl Part>) -> Option<&'a [u8]> {
         self.written?.get(key)
     }
 
-    pub(crate) fn row<T: DeserializeOwned>(self, key: &Key) -> Result<Option<T>, Fatal> {
+    pub(crate) fn row<T: DeserializeOwned>(self, key: &ShardKey<impl Part>) -> Result<Option<T>, Fatal> {
         match self.written(key) {
             Some(bytes) => Ok(Some(codec::decode(bytes)?)),
             None => read::row(self.store(), key),

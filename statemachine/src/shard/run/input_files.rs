@@ -61,7 +61,7 @@ pub fn of_run(journal: &Journal) -> Result<InputFiles, Fatal> {
     })?;
     let mut files = InputFiles::new();
     for file in ids {
-        let row = journal.store.get(&Key::AttachedFile { run: journal.run, file }.encode())?;
+        let row = journal.store.get(Key::AttachedFile { run: journal.run, file }.writer().as_bytes())?;
         // The rows of other attached files are empty.
         if let Some(row) = row.filter(|row| !row.is_empty()) {
             files.extend(codec::decode::<InputFiles>(&row)?);

@@ -45,7 +45,7 @@ impl<'a> Journal<'a> {
     }
 
     pub(crate) fn row(&self, revision: u64) -> Result<JournalRow, Fatal> {
-        let bytes = self.store.get(&Key::Journal { run: self.run, revision }.encode())?;
+        let bytes = self.store.get(Key::Journal { run: self.run, revision }.writer().as_bytes())?;
         let bytes = bytes.ok_or_else(|| Fatal(format!("run {} has no journal row {revision}", self.run)))?;
         Ok(codec::decode(&bytes)?)
     }

@@ -2,7 +2,7 @@
 
 use agentprocess::time::Timestamp;
 
-use super::head::{Head, StepState};
+use super::head::{Head, StepHead, StepState};
 
 /// What happens when a timer fires. Timers of one step with the same time fire in this order. Keys contain the number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,15 +31,21 @@ pub struct Timer {
     pub kind: TimerKind,
 }
 
-/// All timers of a run, in no order. A test run notifies nobody, so it has no [`TimerKind::Due`] (§3.3).
+/// All timers of a run, in no order.
 pub fn timers(head: &Head) -> impl Iterator<Item = Timer> {
-    (0..).zip(&head.steps).filter(|(_, step)| step.is_open()).flat_map(|(position, step)| {
+    (0..).zip(&head.steps).flat_map(|step| timers_of_step(head, step))
+}
+
+/// A test run notifies nobody, so it has no [`TimerKind::Due`] (§3.3).
+pub(crate) fn timers_of_step(head: &Head, (position, step): (u32, &StepHead)) -> impl Iterator<Item = Timer> + use<> {
+    let timers = step.is_open().then(|| {
         let lease = step.claim_end().map(|at| (at, TimerKind::Lease));
         let wait = step.fires.filter(|_| step.state == Some(StepState::Waiting)).map(|at| (at, TimerKind::Wait));
         let due = step.due.filter(|_| !step.overdue_notified && !head.test).map(|at| (at, TimerKind::Due));
         let pause = step.paused_until().map(|at| (at, TimerKind::Pause));
-        [lease, wait, due, pause].into_iter().flatten().map(move |(at, kind)| Timer { at, position, kind })
-    })
+        [lease, wait, due, pause]
+    });
+    timers.unwrap_or_default().into_iter().flatten().map(move |(at, kind)| Timer { at, position, kind })
 }
 
 /// The first timer of a run that is due at `now`.

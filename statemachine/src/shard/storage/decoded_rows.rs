@@ -3,19 +3,22 @@
 //! Its key is the content of a row. So no entry is ever outdated, and the cache influences no outcome.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 use quorate_proto::codec;
 use serde::de::DeserializeOwned;
 
-use super::keys::Key;
+use super::keys::KeyRef;
 use crate::store::{Fatal, Read};
 
 /// The cache is emptied when its rows have this size.
 const ROW_BYTES_MAX: usize = 4 << 20;
 
 /// `T` must be cheap to clone.
-pub(crate) struct DecodedRows<T>(Mutex<Entries<T>>);
+pub(crate) struct DecodedRows<T> {
+    entries: Mutex<Entries<T>>,
+    default: OnceLock<T>,
+}
 
 struct Entries<T> {
     by_row: BTreeMap<Vec<u8>, T>,
@@ -28,22 +31,26 @@ impl<T> Entries<T> {
 
 impl<T: Clone> DecodedRows<T> {
     pub(crate) const fn new() -> Self {
-        Self(Mutex::new(Entries::EMPTY))
+        Self { entries: Mutex::new(Entries::EMPTY), default: OnceLock::new() }
     }
 
-    /// Reads a row of the type `Stored`.
-    pub(crate) fn read<Stored>(&self, store: &dyn Read, key: &Key) -> Result<Option<T>, Fatal>
+    /// Reads a row of the type `Stored`, or returns the default if there is none.
+    pub(crate) fn read<Stored>(&self, store: &dyn Read, key: &KeyRef) -> Result<T, Fatal>
     where
         Stored: DeserializeOwned + Into<T>,
+        T: Default,
     {
-        store.get(&key.encode())?.map(|row| self.decode::<Stored>(row)).transpose()
+        match store.get(key.writer().as_bytes())? {
+            Some(row) => self.decode::<Stored>(row),
+            None => Ok(self.default.get_or_init(T::default).clone()),
+        }
     }
 
     pub(crate) fn decode<Stored>(&self, row: Vec<u8>) -> Result<T, Fatal>
     where
         Stored: DeserializeOwned + Into<T>,
     {
-        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let lock = || self.entries.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(decoded) = lock().by_row.get(&row) {
             return Ok(decoded.clone());
         }
@@ -69,8 +76,8 @@ mod tests {
     fn a_row_is_decoded_once_until_it_changes_or_the_cache_is_full() {
         let (cache, mut store) = (DecodedRows::<Arc<String>>::new(), MemoryStore::default());
         let mut write_and_read = |text: &str| {
-            store.put(Key::Clock.encode(), codec::encode(&text));
-            let found = cache.read::<String>(&store, &Key::Clock).expect("a valid row").expect("a row");
+            store.put(KeyRef::Clock.encode(), codec::encode(&text));
+            let found = cache.read::<String>(&store, &KeyRef::Clock).expect("a valid row");
             assert_eq!(*found, text);
             found
         };

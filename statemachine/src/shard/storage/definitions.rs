@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use quorate_proto::codec;
 
-use super::keys::Key;
+use super::keys::KeyRef;
 use super::rows::Definition;
 use crate::shard::run::head::Head;
 use crate::store::{Fatal, Read};
@@ -32,18 +32,20 @@ impl Definitions {
     }
 
     pub fn get(&self, store: &dyn Read, org: &str, process: &str, version: u32) -> Result<Arc<Definition>, Fatal> {
-        let key = Key::Definition { org: org.to_owned(), process: process.to_owned(), version }.encode();
-        let cached = self.decoded.lock().unwrap_or_else(PoisonError::into_inner).get(&key).cloned();
+        let key = KeyRef::Definition { org, process, version }.writer();
+        let cached = self.decoded.lock().unwrap_or_else(PoisonError::into_inner).get(key.as_bytes()).cloned();
         if let Some(definition) = cached {
             return Ok(definition);
         }
-        let bytes = store.get(&key)?.ok_or_else(|| Fatal(format!("no definition of {process}, version {version}")))?;
+        let bytes = store
+            .get(key.as_bytes())?
+            .ok_or_else(|| Fatal(format!("no definition of {process}, version {version}")))?;
         let definition = Arc::new(codec::decode::<Definition>(&bytes)?);
         let mut decoded = self.decoded.lock().unwrap_or_else(PoisonError::into_inner);
         if decoded.len() >= DEFINITIONS_MAX {
             decoded.clear();
         }
-        decoded.insert(key, Arc::clone(&definition));
+        decoded.insert(key.done(), Arc::clone(&definition));
         Ok(definition)
     }
 }

@@ -4,50 +4,62 @@ use std::collections::BTreeSet;
 
 use agentprocess::time::Timestamp;
 use quorate_proto::{RunsKey, StuckCause, WorkKey};
+use smallvec::SmallVec;
 
-use super::keys::{Facet, Key};
+use super::batch::WriteBatch;
+use super::keys::{Facet, KeyRef};
+use crate::key_bytes::Writer;
 use crate::shard::run::head::{Assigned, Head, StepHead, StepState};
-use crate::shard::run::timer::{Timer, timers};
+use crate::shard::run::timer::{Timer, timers_of_step};
+use crate::store::RowChange;
 
 /// The due time of work items without one: they come last in an inbox.
 pub const NEVER: Timestamp = Timestamp(i64::MAX);
 
+type Keys = SmallVec<[Writer; 4]>;
+
 pub fn rows(head: &Head) -> BTreeSet<Vec<u8>> {
-    let mut keys = BTreeSet::new();
-    add_run_lists(head, &mut keys);
-    if head.legal_hold {
-        keys.insert(Key::LegalHold { run: head.run }.encode());
+    let of_steps = (0..).zip(&head.steps).flat_map(|step| step_keys(head, step));
+    start_keys(head).chain(state_keys(head)).chain(of_steps).map(Writer::done).collect()
+}
+
+/// Writes the difference between the [`rows`] of two heads of a run. It builds only the rows of the parts that differ.
+pub(crate) fn update(before: Option<&Head>, after: &Head, writes: &mut WriteBatch) {
+    let Some(before) = before else {
+        return writes.0.extend(rows(after).into_iter().map(|key| (key, RowChange::Insert)));
+    };
+    let first = writes.0.len();
+    if before.state() != after.state() || before.ended != after.ended || before.legal_hold != after.legal_hold {
+        replace(&state_keys(before), &state_keys(after), writes);
     }
-    keys.extend(ended_key(head).as_ref().map(Key::encode));
-    for (position, step) in (0..).zip(&head.steps) {
-        add_stuck(head, (position, step), &mut keys);
-        // A paused step is in no work list. So it costs `get_work` nothing, and the end of its pause wakes those who wait for work.
-        if step.state == Some(StepState::Ready) && step.paused_until().is_none() {
-            let place = WorkKey { since: step.ready_since, run: head.run, position };
-            for process in [None, Some(head.process.clone())] {
-                keys.insert(Key::Ready { org: head.org.clone(), process, place }.encode());
-            }
-        }
-        if let Some(item) = &step.item {
-            let place = WorkKey { since: item.opened, run: head.run, position };
-            for process in [None, Some(head.process.clone())] {
-                let assigned = index_form(&item.assigned);
-                keys.insert(Key::Item { org: head.org.clone(), assigned, process, place }.encode());
-            }
-            let (assigned, due) = (index_form(&item.assigned), step.due.unwrap_or(NEVER));
-            keys.insert(Key::Inbox { org: head.org.clone(), assigned, due, place }.encode());
+    for (position, (old, new)) in (0..).zip(before.steps.iter().zip(&after.steps)) {
+        if old != new {
+            replace(&step_keys(before, (position, old)), &step_keys(after, (position, new)), writes);
         }
     }
-    for Timer { at, position, kind } in timers(head) {
-        keys.insert(Key::Timer { at, run: head.run, position, kind }.encode());
+    debug_assert!(is_difference(before, after, &writes.0[first..]), "wrong index rows of {}", after.run);
+}
+
+fn replace(old: &[Writer], new: &[Writer], writes: &mut WriteBatch) {
+    for (keys, others, change) in [(old, new, RowChange::Delete), (new, old, RowChange::Insert)] {
+        let changed = keys.iter().filter(|key| !others.contains(key));
+        writes.0.extend(changed.map(|key| (key.clone().done(), change.clone())));
     }
-    keys
+}
+
+fn is_difference(before: &Head, after: &Head, changes: &[(Vec<u8>, RowChange)]) -> bool {
+    let mut keys = rows(before);
+    let changes_keys = |(key, change): &(Vec<u8>, RowChange)| match change.value() {
+        Some(_) => keys.insert(key.clone()),
+        None => keys.remove(key),
+    };
+    changes.iter().all(changes_keys) && keys == rows(after)
 }
 
 /// The row by which retention finds a run. A run with an unreconciled tool call does not have it.
-pub(crate) fn ended_key(head: &Head) -> Option<Key> {
+pub(crate) fn ended_key(head: &Head) -> Option<KeyRef<'_>> {
     let ended = head.ended.as_ref().filter(|_| !head.legal_hold)?;
-    Some(Key::Ended { org: head.org.clone(), process: head.process.clone(), at: ended.at, run: head.run })
+    Some(KeyRef::Ended { org: &head.org, process: &head.process, at: ended.at, run: head.run })
 }
 
 /// An assignee as it appears in the keys of work lists. People are in lower case there: case does not distinguish them
@@ -60,34 +72,57 @@ pub fn index_form(assigned: &Assigned) -> Assigned {
     }
 }
 
-fn add_run_lists(head: &Head, keys: &mut BTreeSet<Vec<u8>>) {
-    let state = head.state();
-    let facets = [
-        Facet::All,
-        Facet::Process(head.process.clone()),
-        Facet::State(state),
-        Facet::ProcessState(head.process.clone(), state),
-    ];
-    let place = RunsKey { started: head.started_at, run: head.run };
-    let outcome = head.ended.as_ref().and_then(|ended| ended.outcome.clone()).map(Facet::Outcome);
+/// The rows that never change.
+fn start_keys(head: &Head) -> impl Iterator<Item = Writer> {
     let inputs = head.input_digests.iter().map(|digest| Facet::Input(*digest));
-    for facet in facets.into_iter().chain(outcome).chain(inputs) {
-        keys.insert(Key::RunList { org: head.org.clone(), facet, place }.encode());
-    }
+    [Facet::All, Facet::Process(head.process.clone())].into_iter().chain(inputs).map(|facet| run_list_key(head, facet))
 }
 
-fn add_stuck(head: &Head, (position, step): (u32, &StepHead), keys: &mut BTreeSet<Vec<u8>>) {
-    let mut add = |cause, since| {
-        let place = WorkKey { since, run: head.run, position };
-        keys.insert(Key::Stuck { org: head.org.clone(), cause, place }.encode());
-    };
+/// The rows that follow the run's state, its end and its legal hold.
+fn state_keys(head: &Head) -> Keys {
+    let state = head.state();
+    let outcome = head.ended.as_ref().and_then(|ended| ended.outcome.clone()).map(Facet::Outcome);
+    let facets = [Facet::State(state), Facet::ProcessState(head.process.clone(), state)].into_iter().chain(outcome);
+    let mut keys: Keys = facets.map(|facet| run_list_key(head, facet)).collect();
+    keys.extend(head.legal_hold.then(|| KeyRef::LegalHold { run: head.run }.writer()));
+    keys.extend(ended_key(head).map(|key| key.writer()));
+    keys
+}
+
+fn run_list_key(head: &Head, facet: Facet) -> Writer {
+    KeyRef::RunList { org: &head.org, facet, place: RunsKey { started: head.started_at, run: head.run } }.writer()
+}
+
+fn step_keys(head: &Head, (position, step): (u32, &StepHead)) -> Keys {
+    let (org, run) = (head.org.as_str(), head.run);
+    let place = |since| WorkKey { since, run, position };
+    let lists = [None, Some(head.process.as_str())];
+    let mut keys = Keys::new();
+    let mut add = |key: KeyRef| keys.push(key.writer());
     if let Some(due) = step.due.filter(|_| step.overdue_notified && step.is_open()) {
-        add(StuckCause::Overdue, due);
+        add(KeyRef::Stuck { org, cause: StuckCause::Overdue, place: place(due) });
     }
     if step.state == Some(StepState::Blocked) {
-        add(StuckCause::Blocked, step.ready_since);
+        add(KeyRef::Stuck { org, cause: StuckCause::Blocked, place: place(step.ready_since) });
     }
-    if let Some(item) = step.item.as_ref().filter(|item| item.escalation.is_some()) {
-        add(StuckCause::Escalated, item.opened);
+    // A paused step is in no work list. So it costs `get_work` nothing, and the end of its pause wakes those who wait for work.
+    if step.state == Some(StepState::Ready) && step.paused_until().is_none() {
+        for process in lists {
+            add(KeyRef::Ready { org, process, place: place(step.ready_since) });
+        }
     }
+    if let Some(item) = &step.item {
+        let (assigned, place) = (index_form(&item.assigned), place(item.opened));
+        if item.escalation.is_some() {
+            add(KeyRef::Stuck { org, cause: StuckCause::Escalated, place });
+        }
+        for process in lists {
+            add(KeyRef::Item { org, assigned: assigned.clone(), process, place });
+        }
+        add(KeyRef::Inbox { org, assigned, due: step.due.unwrap_or(NEVER), place });
+    }
+    for Timer { at, position, kind } in timers_of_step(head, (position, step)) {
+        add(KeyRef::Timer { at, run, position, kind });
+    }
+    keys
 }

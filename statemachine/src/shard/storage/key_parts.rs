@@ -10,7 +10,7 @@ use quorate_proto::webhooks::{DeliveryResult, WebhookId};
 use quorate_proto::{Attempt, AuditKey, FileId, RunId, RunState, RunsKey, StuckCause, WorkKey};
 
 use super::keys::Facet;
-use crate::key_bytes::{Part, Reader, Writer};
+use crate::key_bytes::{Part, ReadPart, Reader, Writer};
 use crate::shard::run::head::{Assigned, Pointer};
 use crate::shard::run::timer::TimerKind;
 
@@ -21,7 +21,9 @@ macro_rules! scalars {
             fn write(&self, key: Writer) -> Writer {
                 key.$method(*self)
             }
+        }
 
+        impl ReadPart for $type {
             fn read(reader: &mut Reader) -> Option<Self> {
                 reader.$method()
             }
@@ -36,9 +38,11 @@ macro_rules! structs {
             fn write(&self, key: Writer) -> Writer {
                 key$(.part(&self.$field))*
             }
+        }
 
+        impl ReadPart for $type {
             fn read(reader: &mut Reader) -> Option<Self> {
-                Some(Self { $($field: Part::read(reader)?),* })
+                Some(Self { $($field: ReadPart::read(reader)?),* })
             }
         }
     )*};
@@ -53,11 +57,13 @@ macro_rules! enums {
                     $(Self::$name $(($($field),*))? => key.byte($byte)$($(.part($field))*)?,)*
                 }
             }
+        }
 
+        impl ReadPart for $type {
             fn read(reader: &mut Reader) -> Option<Self> {
                 match reader.byte()? {
                     $($byte => {
-                        $($(let $field = Part::read(reader)?;)*)?
+                        $($(let $field = ReadPart::read(reader)?;)*)?
                         Some(Self::$name $(($($field),*))?)
                     })*
                     _ => None,
@@ -74,7 +80,9 @@ macro_rules! numbered {
             fn write(&self, key: Writer) -> Writer {
                 key.byte(*self as u8)
             }
+        }
 
+        impl ReadPart for $type {
             fn read(reader: &mut Reader) -> Option<Self> {
                 let byte = reader.byte()?;
                 Self::$variants.into_iter().find(|variant| *variant as u8 == byte)
@@ -97,7 +105,6 @@ structs! {
 }
 
 enums! {
-    Option<String> { 0 None, 1 Some(text) },
     Assigned { 0 Group(name), 1 Person(address), 2 Identity(id) },
     Principal { 0 Group(name), 1 Person(address), 2 Identity(id), 3 Agent(id), 4 Through(gateway, only) },
     CallFacet { 0 All, 1 Process(name), 2 Tool(name), 3 Agent(id), 4 Approver(id), 5 Outcome(outcome), 6 Term(term) },
@@ -109,16 +116,40 @@ enums! {
 
 numbered!(DeliveryResult::ALL, KnownOutcome::LISTED, RunState::ALL, StuckCause::ALL, TimerKind::ALL);
 
-impl Part for Option<Box<Principal>> {
+impl<T: Part> Part for Option<T> {
     fn write(&self, key: Writer) -> Writer {
         match self {
-            Some(principal) => key.byte(1).part(&**principal),
+            Some(part) => key.byte(1).part(part),
             None => key.byte(0),
         }
     }
+}
 
+impl<T: ReadPart> ReadPart for Option<T> {
     fn read(reader: &mut Reader) -> Option<Self> {
-        Some(if reader.byte()? == 0 { None } else { Some(Box::new(Part::read(reader)?)) })
+        match reader.byte()? {
+            0 => Some(None),
+            1 => T::read(reader).map(Some),
+            _ => None,
+        }
+    }
+}
+
+impl Part for Box<Principal> {
+    fn write(&self, key: Writer) -> Writer {
+        key.part(&**self)
+    }
+}
+
+impl ReadPart for Box<Principal> {
+    fn read(reader: &mut Reader) -> Option<Self> {
+        Principal::read(reader).map(Box::new)
+    }
+}
+
+impl Part for &str {
+    fn write(&self, key: Writer) -> Writer {
+        key.text(self)
     }
 }
 
@@ -126,7 +157,9 @@ impl Part for String {
     fn write(&self, key: Writer) -> Writer {
         key.text(self)
     }
+}
 
+impl ReadPart for String {
     fn read(reader: &mut Reader) -> Option<Self> {
         reader.text()
     }
@@ -136,7 +169,9 @@ impl Part for [u8; 16] {
     fn write(&self, key: Writer) -> Writer {
         key.fixed(self)
     }
+}
 
+impl ReadPart for [u8; 16] {
     fn read(reader: &mut Reader) -> Option<Self> {
         reader.fixed()
     }
@@ -147,7 +182,9 @@ impl Part for CallKey {
     fn write(&self, key: Writer) -> Writer {
         key.instant_reversed(self.at).run(self.run).u64(!self.revision)
     }
+}
 
+impl ReadPart for CallKey {
     fn read(reader: &mut Reader) -> Option<Self> {
         Some(Self { at: reader.instant_reversed()?, run: reader.run()?, revision: !reader.u64()? })
     }
@@ -158,7 +195,9 @@ impl Part for RunsKey {
     fn write(&self, key: Writer) -> Writer {
         key.instant_reversed(self.started).run(self.run)
     }
+}
 
+impl ReadPart for RunsKey {
     fn read(reader: &mut Reader) -> Option<Self> {
         Some(Self { started: reader.instant_reversed()?, run: reader.run()? })
     }

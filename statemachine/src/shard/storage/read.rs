@@ -8,10 +8,11 @@ use quorate_proto::shard::{LastMessage, NoticeReceiver, Notification};
 use quorate_proto::{Caller, FileId, RunId, RunRevision, codec};
 use serde::de::DeserializeOwned;
 
-use super::keys::{Key, Tag};
+use super::keys::{Key, KeyRef, ShardKey, Tag};
 use super::ranges::{notices_range, outbox_range};
 use super::rows::{DeletedRun, FileRow, InstalledVersion, RequestRow};
 use crate::digest::key_after;
+use crate::key_bytes::Part;
 use crate::shard::run::fold::fold_rows;
 use crate::shard::run::head::{Assigned, Head};
 use crate::shard::run::journal::Journal;
@@ -54,7 +55,7 @@ pub fn notification(store: &dyn Read, sequence: u64) -> Result<Option<Notificati
 
 /// The row of a request id. `None` if this shard knows of no call that uses it.
 pub fn request(store: &dyn Read, org: &str, id: &str) -> Result<Option<RequestRow>, Fatal> {
-    row(store, &Key::Request { org: org.to_owned(), id: id.to_owned() })
+    row(store, &KeyRef::Request { org, id })
 }
 
 /// Whether a write has taken effect in this shard with a request id.
@@ -68,11 +69,11 @@ pub fn file(store: &dyn Read, org: &str, file: FileId) -> Result<Option<FileRow>
 
 /// One chunk of a file. Does not check whose file it is: call [`file`] first.
 pub fn file_chunk(store: &dyn Read, file: FileId, index: u32) -> Result<Option<Vec<u8>>, Fatal> {
-    store.get(&Key::FileChunk { file, index }.encode())
+    store.get(Key::FileChunk { file, index }.writer().as_bytes())
 }
 
 pub fn version(store: &dyn Read, org: &str, process: &str, version: u32) -> Result<Option<InstalledVersion>, Fatal> {
-    row(store, &Key::Version { org: org.to_owned(), process: process.to_owned(), version })
+    row(store, &KeyRef::Version { org, process, version })
 }
 
 /// The shard's clock: the time of its last entry.
@@ -114,8 +115,8 @@ pub(crate) fn counter(store: &dyn Read, key: &Key) -> Result<u64, Fatal> {
     Ok(row(store, key)?.unwrap_or(0))
 }
 
-pub(crate) fn row<T: DeserializeOwned>(store: &dyn Read, key: &Key) -> Result<Option<T>, Fatal> {
-    match store.get(&key.encode())? {
+pub(crate) fn row<T: DeserializeOwned>(store: &dyn Read, key: &ShardKey<impl Part>) -> Result<Option<T>, Fatal> {
+    match store.get(key.writer().as_bytes())? {
         Some(bytes) => Ok(Some(codec::decode(&bytes)?)),
         None => Ok(None),
     }

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use quorate_proto::{RunId, Usage, codec};
 
 use super::batch::WriteBatch;
-use super::keys::{Key, Tag};
+use super::keys::{Key, KeyRef, Tag};
 use super::read;
 use crate::shard::run::event::JournalRow;
 use crate::shard::run::head::Head;
@@ -91,6 +91,6 @@ pub(crate) fn bytes(stored: usize) -> Usage {
     Usage { open_runs: 0, stored_bytes: stored as u64 }
 }
 
-fn key(org: &str) -> Key {
-    Key::Usage { org: org.to_owned() }
+fn key(org: &str) -> KeyRef<'_> {
+    KeyRef::Usage { org }
 }

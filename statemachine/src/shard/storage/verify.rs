@@ -103,7 +103,7 @@ fn verify_file(shard: &dyn Read, file: FileId, row: &FileRow) -> Result<(), Fata
     }
     let mut hash = Sha256::new();
     for index in 0..row.chunks {
-        let chunk = shard.get(&Key::FileChunk { file, index }.encode())?;
+        let chunk = shard.get(Key::FileChunk { file, index }.writer().as_bytes())?;
         hash.update(chunk.ok_or_else(|| Fatal(format!("chunk {index} of file {file} is missing")))?);
     }
     if hash.finalize()[..] == row.sha256 { Ok(()) } else { Err(Fatal(format!("file {file} is damaged"))) }

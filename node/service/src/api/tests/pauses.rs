@@ -248,7 +248,7 @@ fn a_resume_tells_the_agents_that_wait() {
     let mut changes = Overlay::new(&store);
     let command = ShardCommand::InstallPauses(Box::new(resumed));
     shard::apply(&mut changes, &Definitions::default(), server.clock.now(), &command).unwrap().unwrap();
-    let topics = topics_in(&changes.into_writes().0).unwrap();
+    let topics = topics_in(&changes.into_changes().0).unwrap();
     assert!(topics.is_superset(&Topic::work(&refund.agent)));
     assert!(topics.is_superset(&Topic::work_in(&refund.agent, Some("refund"))));
 }
