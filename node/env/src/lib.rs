@@ -4,7 +4,6 @@
 pub mod backoff;
 pub mod clock;
 pub mod delivery;
-pub mod driver;
 pub mod engine;
 pub mod evaluator;
 pub mod fair_semaphore;

@@ -6,13 +6,13 @@ use std::task::{Context, Poll};
 use futures_util::{Stream, StreamExt as _};
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
-use hyper_util::rt::{TokioIo, TokioTimer};
-use quorate_env::driver::{JoinHandle, Spawner};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use quorate_env::network::limits::{
     CONNECTION_WINDOW_BYTES, FRAME_BYTES_MAX, HTTP2_PING_INTERVAL, HTTP2_PING_TIMEOUT, MESSAGE_BYTES_MAX,
     STREAM_WINDOW_BYTES,
 };
 use quorate_env::network::{Connection, Frames, PeerService, TlsSession, error_chain};
+use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::peers::peers_client::PeersClient;
 use quorate_proto::peers::{
     JoinRequest, JoinResponse, NodeInfoRequest, NodeInfoResponse, RequestBatch, ResponseBatch, UnneededRequest,
@@ -24,21 +24,19 @@ use tonic::codegen::http::{Request, Response, Uri};
 use tower::util::{BoxService, service_fn};
 
 use super::connector::{Socket, session_of};
-use super::executor::Executor;
 
 /// HTTP/2 needs an origin. The connection is already open, so nothing resolves this name.
 const ORIGIN: &str = "http://peer";
 
 struct GrpcClient {
     sender: http2::SendRequest<Body>,
-    _task: JoinHandle<()>,
+    _task: AbortOnDropHandle<()>,
 }
 
 /// `tonic`'s own channel hides when a connection ends and reads certificates only once, so this uses `hyper`.
 pub(super) async fn open(stream: Socket) -> Result<Connection, String> {
     let session = session_of(&stream)?;
-    let spawner = Spawner::current();
-    let (sender, connection) = http2::Builder::new(Executor(spawner.clone()))
+    let (sender, connection) = http2::Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .keep_alive_interval(HTTP2_PING_INTERVAL)
         .keep_alive_timeout(HTTP2_PING_TIMEOUT)
@@ -50,8 +48,8 @@ pub(super) async fn open(stream: Socket) -> Result<Connection, String> {
         .await
         .map_err(|e| error_chain(&e))?;
     // The streams report errors of the connection.
-    let task = spawner.spawn_until_dropped(async move { drop(connection.await) });
-    Ok(Connection { peer: Box::new(GrpcClient { sender, _task: task }), session })
+    let task = tokio::spawn(async move { drop(connection.await) });
+    Ok(Connection { peer: Box::new(GrpcClient { sender, _task: AbortOnDropHandle::new(task) }), session })
 }
 
 impl GrpcClient {

@@ -7,10 +7,9 @@ use futures_util::StreamExt as _;
 use hyper::Request;
 use hyper::body::Incoming;
 use hyper::server::conn::http2;
-use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use prometheus_client::metrics::counter::Counter;
-use quorate_env::driver::Spawner;
 use quorate_env::network::limits::{
     CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, CONNECTIONS_MAX, FRAME_BYTES_MAX, HTTP2_PING_INTERVAL,
     HTTP2_PING_TIMEOUT, MESSAGE_BYTES_MAX, STREAM_WINDOW_BYTES,
@@ -29,7 +28,6 @@ use tonic::{Status, Streaming};
 use tower::Service as _;
 
 use super::connector::{GrpcNetwork, session_of};
-use super::executor::Executor;
 use crate::connections::{Activity, Connections};
 
 /// Pause when no connection can be accepted, for example because there are too many open files.
@@ -44,15 +42,13 @@ const STREAMS_MAX: u32 = 4;
 struct GrpcServer {
     network: Arc<GrpcNetwork>,
     service: Arc<dyn PeerService>,
-    spawner: Spawner,
     logged: RepeatedMessages,
 }
 
 impl GrpcNetwork {
     pub fn listen(self: Arc<Self>, listener: TcpListener) -> Accept {
         Box::new(|service| {
-            let spawner = Spawner::current();
-            let server = GrpcServer { network: self, service, spawner, logged: RepeatedMessages::default() };
+            let server = GrpcServer { network: self, service, logged: RepeatedMessages::default() };
             Box::pin(Arc::new(server).accept_connections(listener))
         })
     }
@@ -112,7 +108,7 @@ impl GrpcServer {
             request.extensions_mut().insert(session.clone());
             service.clone().call(request)
         });
-        let served = http2::Builder::new(Executor(self.spawner.clone()))
+        http2::Builder::new(TokioExecutor::new())
             .timer(TokioTimer::new())
             .keep_alive_interval(HTTP2_PING_INTERVAL)
             .keep_alive_timeout(HTTP2_PING_TIMEOUT)
@@ -120,9 +116,9 @@ impl GrpcServer {
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .max_frame_size(FRAME_BYTES_MAX)
             .max_concurrent_streams(STREAMS_MAX)
-            .serve_connection(TokioIo::new(connection), TowerToHyperService::new(service));
-        // The handshake stays off the driver, since anyone who reaches the port can start one.
-        self.spawner.spawn_until_dropped(served).await.map_err(|e| e.to_string())?.map_err(|e| error_chain(&e))
+            .serve_connection(TokioIo::new(connection), TowerToHyperService::new(service))
+            .await
+            .map_err(|e| error_chain(&e))
     }
 }
 

@@ -3,7 +3,6 @@
 mod certificate_errors;
 mod client;
 mod connector;
-mod executor;
 mod listener;
 mod tls;
 

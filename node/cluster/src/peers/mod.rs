@@ -29,8 +29,8 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::future::BoxFuture;
-use quorate_env::driver::{JoinHandle, Spawner};
 use quorate_env::network::{REFUSED, TlsSession};
+use quorate_env::task::AbortOnDropHandle;
 use quorate_proto::peers::Hello;
 use quorate_proto::released_texts::{PeerFailure, REMOVED};
 use quorate_proto::{GroupId, Release};
@@ -50,7 +50,6 @@ pub use skew::Skew;
 
 pub struct Peers {
     local: Arc<LocalNode>,
-    spawner: Spawner,
     address_book: Arc<AddressBook>,
     /// Nodes that were removed from the cluster. Their connections are closed and refused.
     removed: watch::Sender<BTreeSet<u64>>,
@@ -61,7 +60,7 @@ type AddressBook = Mutex<BTreeMap<u64, RunningLink>>;
 
 struct RunningLink {
     link: Arc<Link>,
-    _task: JoinHandle<()>,
+    _task: AbortOnDropHandle<()>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,12 +93,7 @@ pub struct BrokenLink {
 
 impl Peers {
     pub fn new(local: LocalNode) -> Arc<Self> {
-        Arc::new(Self {
-            local: Arc::new(local),
-            spawner: Spawner::current(),
-            address_book: Arc::default(),
-            removed: watch::Sender::default(),
-        })
+        Arc::new(Self { local: Arc::new(local), address_book: Arc::default(), removed: watch::Sender::default() })
     }
 
     pub fn cluster(&self) -> &str {
@@ -159,8 +153,8 @@ impl Peers {
         }
         let link =
             Arc::new(Link::new(Arc::clone(&self.local), node, address.to_owned(), Arc::downgrade(&self.address_book)));
-        let task = self.spawner.spawn_until_dropped(Arc::clone(&link).keep_connected());
-        address_book.insert(node, RunningLink { link, _task: task });
+        let task = tokio::spawn(Arc::clone(&link).keep_connected());
+        address_book.insert(node, RunningLink { link, _task: AbortOnDropHandle::new(task) });
     }
 
     /// Removes a node from the address book, and refuses it from now on.

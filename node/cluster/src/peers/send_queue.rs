@@ -119,7 +119,7 @@ impl<T> SendQueue<T> {
             return Some(Vec::new());
         }
         // Tasks that are ready to run can add their items first. So one batch has the heartbeats of all groups, and a busy
-        // node sends fewer batches. On a driver, a yield lasts until the driver has given up its thread.
+        // node sends fewer batches.
         let mut items = None;
         for _ in 0..GATHER_ROUNDS_MAX {
             let more = Some(lock(&self.state).len());

@@ -8,7 +8,6 @@ use std::sync::{Arc, Mutex};
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, TryStreamExt as _, stream};
 use quorate_env::clock::Clock;
-use quorate_env::driver::Spawner;
 use quorate_env::network::limits::{
     ACTIVE_REQUEST_BYTES_MAX, ACTIVE_REQUESTS_MAX, BODY_BYTES_MAX, CONNECT_TIMEOUT, PADDING_BYTES, SMALL_BODY_BYTES_MAX,
 };
@@ -20,7 +19,6 @@ use quorate_proto::peers::{
     UnneededRequest, UnneededResponse,
 };
 use quorate_proto::{GroupId, codec};
-use quorate_raft::raft::is_append;
 use tokio::time::timeout;
 use tonic::Status;
 use tracing::{Instrument as _, Span};
@@ -75,7 +73,6 @@ impl PeerService for PeerListener {
         let stream = Arc::new(IncomingStream {
             clock: Arc::clone(&peers.local.clock),
             handler,
-            spawner: peers.spawner.clone(),
             padding_bytes: AtomicUsize::new(PADDING_BYTES),
             queue: SendQueue::new(),
             last_request_ms: Mutex::new((first.clock_ms, received_ms)),
@@ -83,7 +80,7 @@ impl PeerService for PeerListener {
             active_request_bytes: AtomicUsize::new(0),
         });
         let (receiver, mut removed) = (Arc::clone(&stream), peers.removed.subscribe());
-        peers.spawner.spawn(async move {
+        tokio::spawn(async move {
             tokio::select! {
                 biased;
                 () = receiver.receive(requests) => {}
@@ -150,7 +147,6 @@ fn not_in_a_cluster() -> Status {
 struct IncomingStream {
     clock: Arc<Clock>,
     handler: RequestHandler,
-    spawner: Spawner,
     queue: SendQueue<Response>,
     /// The peer's clock when it sent its last batch, and this node's clock when it received it.
     last_request_ms: Mutex<(i64, i64)>,
@@ -218,11 +214,9 @@ impl IncomingStream {
             continue_trace(&span, &trace_parent);
             span
         });
-        // Calls and snapshots can take long, so they stay off the driver.
-        let runs_on_driver = is_append(&body);
         let response = span.in_scope(|| (self.handler)(group, body));
         let response = AssertUnwindSafe(response).catch_unwind().instrument(span);
-        let respond = async move {
+        tokio::spawn(async move {
             let outcome = match response.await {
                 Ok(body) if body.len() > BODY_BYTES_MAX => Outcome::Failed(format!(
                     "the response has {} bytes, more than the maximum of {BODY_BYTES_MAX}",
@@ -232,12 +226,7 @@ impl IncomingStream {
                 Err(_) => Outcome::Failed("the request caused a panic; see the log of that node".to_owned()),
             };
             active.stream.respond(number, outcome);
-        };
-        if runs_on_driver {
-            self.spawner.spawn(respond);
-        } else {
-            tokio::spawn(respond);
-        }
+        });
     }
 
     fn respond(&self, number: u64, outcome: Outcome) {

@@ -99,7 +99,6 @@ pub use message::request_kind;
 pub use open::{ELECTION_TIMEOUT_MS, OpenError, Options, StoreInfo};
 pub use recovery::{StoredReplica, copy_replica, force_single_voter, known_nodes, known_placement, stored_replicas};
 pub use restore::{GroupRestore, RestoredGroup, migrate_stored_groups, rewrite_state, stored_state};
-pub use serve::is_append;
 pub use status::{NodeStats, Problems, ReplicaStats, Warnings};
 pub use transport::{Lane, NoPeers, PeerCallError, Transport};
 pub(crate) use {

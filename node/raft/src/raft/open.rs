@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 use futures_util::future::{BoxFuture, try_join_all};
 use openraft::{Config, SnapshotPolicy};
 use quorate_env::clock::{Clock, system_time};
-use quorate_env::driver::Spawner;
 use quorate_env::engine::keys::{MetaKey, SHARDS_MAX};
 use quorate_env::engine::{Batch, Engine, EngineError, Table, flush};
 use quorate_proto::{FeatureLevels, GroupId, Release, codec};
@@ -160,7 +159,6 @@ impl RaftGroups {
             transport: Arc::clone(&options.transport),
             machine: Machine { levels: options.levels, ..Machine::default() },
             config,
-            spawner: Spawner::current(),
             commit_delay: CommitDelay::new(Arc::clone(&options.clock)),
             purge_policy: options.purge_policy,
         };
@@ -345,7 +343,6 @@ pub(super) struct GroupContext {
     pub(super) transport: Arc<dyn Transport>,
     pub(super) machine: Machine,
     pub(super) config: Arc<Config>,
-    pub(super) spawner: Spawner,
     pub(super) commit_delay: Arc<CommitDelay>,
     pub(super) purge_policy: PurgePolicy,
 }
@@ -369,11 +366,10 @@ pub(super) async fn open_replica(
         shared,
         metrics: Arc::clone(&metrics),
     };
-    let raft = Raft::new(context.node, Arc::clone(&context.config), network, log, state_machine.clone());
-    let raft = context.spawner.scope(raft).await.map_err(|e| e.to_string())?;
+    let raft = Raft::new(context.node, Arc::clone(&context.config), network, log, state_machine.clone()).await;
+    let raft = raft.map_err(|e| e.to_string())?;
     drop(metrics.set(raft.metrics()));
-    let rounds = ProposalBatcher::new(raft.clone(), context.spawner.clone(), Arc::clone(&context.commit_delay));
-    Ok(Replica { raft, rounds, state_machine })
+    Ok(Replica { rounds: ProposalBatcher::new(raft.clone(), Arc::clone(&context.commit_delay)), raft, state_machine })
 }
 
 async fn open_group(context: &GroupContext, id: GroupId, electable: bool) -> Result<Group, OpenError> {

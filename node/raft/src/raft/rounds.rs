@@ -10,7 +10,6 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use openraft::errors::{Fatal, RaftError};
 use openraft::raft::{WriteOption, WriteResult};
-use quorate_env::driver::Spawner;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
@@ -27,15 +26,14 @@ type Proposal = (EncodedEntry, oneshot::Sender<ProposalResult>);
 
 pub(super) struct ProposalBatcher {
     raft: Raft,
-    spawner: Spawner,
     commit_delay: Arc<CommitDelay>,
     /// The proposals of the next round. `None` while no task runs the rounds.
     next: Mutex<Option<Vec<Proposal>>>,
 }
 
 impl ProposalBatcher {
-    pub(super) fn new(raft: Raft, spawner: Spawner, commit_delay: Arc<CommitDelay>) -> Arc<Self> {
-        Arc::new(Self { raft, spawner, commit_delay, next: Mutex::default() })
+    pub(super) fn new(raft: Raft, commit_delay: Arc<CommitDelay>) -> Arc<Self> {
+        Arc::new(Self { raft, commit_delay, next: Mutex::default() })
     }
 
     /// Commits and applies an entry.
@@ -55,7 +53,7 @@ impl ProposalBatcher {
         let (answer, answered) = oneshot::channel();
         let mut next = self.lock();
         if next.is_none() {
-            self.spawner.spawn(Arc::clone(self).run());
+            tokio::spawn(Arc::clone(self).run());
         }
         next.get_or_insert_default().push((entry, answer));
         answered
@@ -66,7 +64,7 @@ impl ProposalBatcher {
             self.commit_delay.wait().await;
             let Some(round) = self.take_round() else { return };
             let start = Instant::now();
-            drop(timeout(ROUND_MAX, self.spawner.spawn(write_all(self.raft.clone(), round))).await);
+            drop(timeout(ROUND_MAX, tokio::spawn(write_all(self.raft.clone(), round))).await);
             self.commit_delay.record_round(start.elapsed());
         }
     }

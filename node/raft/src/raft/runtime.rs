@@ -1,4 +1,4 @@
-//! The runtime of openraft, with futures on the node's [driver](quorate_env::driver), and timers that fire together.
+//! The runtime of openraft, with timers that fire together.
 //!
 //! Each group has its own timers for heartbeats and elections. Their deadlines are rounded up to a grid, so that the groups of a node
 //! share wake-ups, and their heartbeats share messages.
@@ -7,7 +7,6 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use openraft::{AsyncRuntime, OptionalSend};
-use quorate_env::driver::{JoinError, JoinHandle, Spawner};
 
 #[cfg(not(madsim))]
 use openraft_rt_tokio::TokioRuntime as Base;
@@ -31,7 +30,7 @@ fn round_up(deadline: Instant) -> Instant {
 pub(crate) struct Runtime(Base);
 
 impl AsyncRuntime for Runtime {
-    type JoinError = JoinError;
+    type JoinError = <Base as AsyncRuntime>::JoinError;
     type Sleep = <Base as AsyncRuntime>::Sleep;
     type Instant = Instant;
     type TimeoutError = <Base as AsyncRuntime>::TimeoutError;
@@ -39,7 +38,7 @@ impl AsyncRuntime for Runtime {
     type Mpsc = <Base as AsyncRuntime>::Mpsc;
     type Watch = <Base as AsyncRuntime>::Watch;
     type Oneshot = <Base as AsyncRuntime>::Oneshot;
-    type JoinHandle<T: OptionalSend + 'static> = JoinHandle<T>;
+    type JoinHandle<T: OptionalSend + 'static> = <Base as AsyncRuntime>::JoinHandle<T>;
     type Timeout<R, T: Future<Output = R> + OptionalSend> = <Base as AsyncRuntime>::Timeout<R, T>;
     type Mutex<T: OptionalSend + 'static> = <Base as AsyncRuntime>::Mutex<T>;
 
@@ -57,7 +56,7 @@ impl AsyncRuntime for Runtime {
         T: Future + OptionalSend + 'static,
         T::Output: OptionalSend + 'static,
     {
-        Spawner::current().spawn(future)
+        Base::spawn(future)
     }
 
     fn spawn_blocking<F, T>(work: F) -> impl Future<Output = std::io::Result<T>> + Send
@@ -77,7 +76,7 @@ impl AsyncRuntime for Runtime {
     }
 
     fn is_panic(error: &Self::JoinError) -> bool {
-        *error == JoinError::Panicked
+        Base::is_panic(error)
     }
 
     fn thread_rng() -> Self::ThreadLocalRng {

@@ -14,11 +14,6 @@ use super::message::{Request, Response};
 use super::type_config::name;
 use crate::groups::Groups as _;
 
-/// Whether an encoded request is an append or a heartbeat. It starts with the number of its variant, so this decodes nothing else.
-pub fn is_append(request: &[u8]) -> bool {
-    matches!(codec::decode_first::<u32>(request), Ok(0))
-}
-
 impl RaftGroups {
     /// Handles a request to a group. Call this in the order in which the requests of a peer arrive: it passes an append
     /// to openraft before it returns, since the next append needs it. The returned future can run in any task.

@@ -28,7 +28,6 @@ use anyhow::{anyhow, bail};
 use futures_util::future::BoxFuture;
 use quorate_cluster::cluster::bootstrap::is_cluster_node;
 use quorate_cluster::cluster::control::{Control, SharedUnfit};
-use quorate_env::driver::Spawner;
 use quorate_env::live::Live;
 use quorate_env::metrics::MetricsRegistry;
 use quorate_env::task::AbortOnDropHandle;
@@ -81,8 +80,7 @@ impl Node {
         ports: Ports,
         waiting_for: &watch::Sender<String>,
     ) -> BoxFuture<'_, anyhow::Result<Self>> {
-        let opened = Box::pin(Self::open(options, ports, waiting_for));
-        Box::pin(async { Spawner::with_new_driver().scope(opened).await })
+        Box::pin(Self::open(options, ports, waiting_for))
     }
 
     #[expect(clippy::too_many_lines, reason = "it only connects the parts of a node")]

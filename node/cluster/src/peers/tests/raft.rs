@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use agentprocess::time::Span;
 use quorate_adapters::data_folder::DataFolder;
-use quorate_env::driver::Spawner;
 use quorate_env::engine::memory::Memory;
 use quorate_proto::shard::ShardCommand;
 use quorate_proto::{Command, FileId, Reply, ShardedId};
@@ -39,10 +38,6 @@ impl RaftNode {
 
     /// The node needs a control loop to be elected.
     pub(super) async fn start_with(number: u64, engine: Arc<Memory>, clock: Arc<Clock>, levels: FeatureLevels) -> Self {
-        Spawner::with_new_driver().scope(Box::pin(Self::open(number, engine, clock, levels))).await
-    }
-
-    async fn open(number: u64, engine: Arc<Memory>, clock: Arc<Clock>, levels: FeatureLevels) -> Self {
         let (listener, address) = bind().await;
         let options = Options {
             node: number,

@@ -10,11 +10,11 @@ use openraft::errors::RPCError;
 use openraft::raft::{AppendEntriesRequest, AppendError};
 use quorate_proto::codec;
 
-use super::super::message::{Request, Response};
+use super::super::PeerCallError;
+use super::super::message::Response;
 use super::super::network::{COMMIT_WAIT, PIPELINED_APPENDS_MAX, PeerClient, RpcError};
 use super::super::type_config::{AppendResult, LogEntry, LogId, TypeConfig, Vote};
 use super::super::wire::AppendResponse;
-use super::super::{PeerCallError, is_append};
 use super::*;
 
 const SUCCESS: Response = Response::AppendEntries(AppendResponse::Success);
@@ -68,12 +68,6 @@ async fn run(responses: Vec<Result<Response, PeerCallError>>) -> (Vec<Result<App
     let results = client.pipeline_appends(stream::iter(appends), Duration::from_millis(10)).collect().await;
     let calls = *prepared.calls.lock().unwrap();
     (results, calls)
-}
-
-#[test]
-fn an_append_is_recognized_by_its_first_bytes() {
-    let requests = [Request::AppendEntries(append(1).into()), Request::Api(vec![0])];
-    assert_eq!(requests.map(|request| is_append(&codec::encode(&request))), [true, false]);
 }
 
 #[tokio::test]
