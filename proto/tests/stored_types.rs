@@ -144,8 +144,8 @@ const RENAMED_PARTS: [(&str, &str); 7] = [
         r#"Waiver 01 IntentRecord(name: String, number: u32)#[serde(rename="Announcement")]"#,
     ),
 ];
-/// JSON that is only read: the answers of an issuer, and a view.
-const ONLY_READ: [&str; 3] = ["Endpoints(", "Tokens(", "OpenRun("];
+/// Types that are only read: the answers of an issuer, a view, and the start of a journal row.
+const ONLY_READ: [&str; 5] = ["Endpoints(", "Tokens(", "OpenRun(", "FirstRow(", "FirstEvent "];
 /// Marks the released messages that held a type of openraft. Our own types now write their bytes, which
 /// `raft_messages_of_each_feature_level_keep_their_form` compares with the samples of each release.
 const OF_OPENRAFT: &str = "<TypeConfig>";

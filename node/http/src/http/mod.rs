@@ -123,7 +123,7 @@ fn public_with<H: ServerHandler + Clone + Sync>(public: PublicListenerParts, han
         .merge(rest)
         .merge(openapi)
         .merge(pages)
-        .layer((from_fn_with_state(metrics, observe::layer), from_fn_with_state(guard, guard::layer)))
-        .merge(public.probes);
-    endpoint.before(others.into())
+        .layer((from_fn_with_state(metrics, observe::layer), from_fn_with_state(guard, guard::layer)));
+    // The second router of a merge answers for unknown paths.
+    endpoint.before(public.probes.merge(others).into())
 }
